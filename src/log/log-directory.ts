@@ -501,13 +501,13 @@ export class LogDirectory {
     this.kept.findStrays((path) => this.pendingDeletions.includes(path))
   }
 
-  /** Queues a kept or stray log for deletion. The manifest goes first, so that a restart does not keep half a log. Throws DiskError. */
+  /** Queues a kept or stray log for deletion. That is durable after `kept.sync`. Throws DiskError. */
   erase(path: string): void {
-    if (this.ports.disk.exists(path)) this.ports.disk.remove(`${path}/${manifestName}`)
-    this.kept.forget(path)
-    this.kept.onManifestChanged(path)
-    if (isStrayName(path)) this.setAside.erase(path)
-    else this.pendingDeletions.push(path)
+    this.kept.discard(path)
+    if (isStrayName(path)) {
+      this.kept.maybeRemoveManifest(path)
+      this.setAside.erase(path)
+    } else this.pendingDeletions.push(path)
   }
 
   get hasPendingDeletions(): boolean {
@@ -591,6 +591,7 @@ export class LogDirectory {
     const path = this.pendingDeletions[0]
     if (path === undefined || this.abandoned) return false
     if (this.erasedFromJournal === 0 && !this.isFull) return this.removeDeleted()
+    this.kept.maybeRemoveManifest(path)
     await this.ports.disk.discardTree(path)
     this.pendingDeletions.shift()
     this.erasedFromJournal = Math.max(0, this.erasedFromJournal - 1)
@@ -687,6 +688,7 @@ export class LogDirectory {
     for (const log of this.open.values()) log.abandon()
     this.open.clear()
     this.futureLogs.abandon()
+    this.kept.abandon()
     this.checkpoints.abandon()
     this.journal.abandon()
     this.lock.release()

@@ -112,7 +112,7 @@ export interface HandlerContext extends ForwardingContext {
   readonly blockReason?: () => 'conflict' | 'waiting' | null
   readonly storedLogs?: () => StoredLogs
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
-  readonly deletedLogs?: Pick<DeletedLogs, 'drainRemovals' | 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
+  readonly deletedLogs?: Pick<DeletedLogs, 'drainRemovals' | 'list' | 'nameOf' | 'reserve' | 'sync' | 'purge' | 'reservations'>
   readonly stageOffsets?: (restore: OffsetsRestore) => Promise<StagedOnBroker>
   readonly setAside?: SetAsideManager
   /** Starts moving one replica for AlterReplicaLogDirs. */

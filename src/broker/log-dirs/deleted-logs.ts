@@ -1,3 +1,4 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { DiskError } from '../../base/ports.ts'
 import { NO_UUID, type Timestamp, type Uuid } from '../../base/units.ts'
 import { type DeletedMetadata, unknownMetadata } from '../../log/directory/deletion-manifest.ts'
@@ -132,8 +133,8 @@ export class DeletedLogs {
   }
 
   /**
-   * Cancels the topic's restores, and durably queues its logs for erasure. Resolves with false, and erases nothing, if a restore still holds
-   * one of them. Rejects with DiskError.
+   * Cancels the topic's restores, and queues its logs for erasure, which `sync` makes durable. Resolves with false, and erases nothing, if a
+   * restore still holds one of them.
    */
   async purge(topicId: Uuid): Promise<boolean> {
     const found = this.logsOf(topicId)
@@ -146,8 +147,15 @@ export class DeletedLogs {
       const logs = left.filter((it) => it.directory === directory).map((it) => it.log)
       this.attempt(`purge deleted logs in ${directory.path}`, () => this.erase(directory, logs, 'it was purged'))
     }
-    await Promise.all(this.online().map((it) => it.kept.sync()))
     return true
+  }
+
+  /** Resolves once no restart can bring back the logs that are queued for erasure. Rejects with DiskError. */
+  async sync(): Promise<void> {
+    const budget = budgetOf(this.context.ports.clock)
+    const synced = Promise.all(this.online().map((it) => it.kept.sync()))
+    budget.setUrgent(synced, true)
+    await synced.finally(() => budget.setUrgent(synced, false))
   }
 
   private erase(directory: LogDirectory, logs: readonly KeptLog[], reason: string): void {

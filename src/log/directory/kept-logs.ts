@@ -1,3 +1,4 @@
+import { DiskError } from '../../base/ports.ts'
 import { sharedRuns } from '../shared-runs.ts'
 import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units.ts'
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
@@ -38,6 +39,9 @@ export class KeptLogs {
   private readonly reserved = new Map<string, KeptLog>()
   /** The directories whose manifest was written or removed since the last `sync`. */
   private readonly unsynced = new Set<string>()
+  /** The discarded directories that still have their manifest. A restart would keep them again. */
+  private readonly discarded = new Set<string>()
+  private isAbandoned = false
 
   constructor(ports: LogPorts, options: KeptLogsOptions) {
     this.ports = ports
@@ -71,12 +75,32 @@ export class KeptLogs {
     return { ...manifest, logStartOffset: readEpochs(this.ports, path, new Set(disk.list(path)))?.[0]?.startOffset ?? 0 }
   }
 
-  /** Call this after writing or removing a directory's manifest without an fsync. */
+  /** Call this after writing a directory's manifest without an fsync. */
   onManifestChanged(path: string): void {
     this.unsynced.add(path)
   }
 
-  /** Makes those changes durable, with the names of their directories. Rejects with DiskError. */
+  /** Forgets the log at once. `sync` removes its manifest as background work, because a topic may have thousands of logs. */
+  discard(path: string): void {
+    this.forget(path)
+    this.discarded.add(path)
+    this.onManifestChanged(path)
+  }
+
+  /** Call this before the files of a discarded log are moved or deleted, so that a restart does not keep half a log. */
+  maybeRemoveManifest(path: string): void {
+    if (!this.discarded.has(path)) return
+    if (this.isAbandoned) throw new DiskError('ENOENT', this.options.path, 'use after close of')
+    if (this.ports.disk.exists(path)) this.ports.disk.remove(`${path}/${manifestName}`)
+    this.discarded.delete(path)
+  }
+
+  /** The directory's lock is released, and its next owner may restore a log that still has its manifest. */
+  abandon(): void {
+    this.isAbandoned = true
+  }
+
+  /** Makes the changes of manifests durable, with the names of their directories. Rejects with DiskError. */
   readonly sync = sharedRuns(async () => {
     const { disk } = this.ports
     const budget = budgetOf(this.ports.clock)
@@ -86,7 +110,8 @@ export class KeptLogs {
     try {
       await forEachConcurrently(paths, concurrentSyncsMax, async (path) => {
         if (budget.mustWait('retention')) await budget.nextSlice('retention')
-        await syncExisting(disk, path, [manifestName])
+        if (this.discarded.has(path)) this.maybeRemoveManifest(path)
+        else await syncExisting(disk, path, [manifestName])
         if (budget.mustWait('retention')) await budget.nextSlice('retention')
         await disk.syncDirectory(path).catch(ignoreMissing)
       })

@@ -90,13 +90,15 @@ async function purge({ deletedLogs, log }: HandlerContext, topicIds: readonly Uu
     if (!authorizeUse(accessOf(context), 'purge', topic)) return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     const message = `${senderOf(context)} is purging deleted topic ${topic} (id ${topicId})`
     log.write('info', 'deleted-topic-purged', message, { principal: context.principal.text, topic, topicId })
-    try {
-      if (!(await deletedLogs.purge(topicId))) return failed(ErrorCode.REASSIGNMENT_IN_PROGRESS)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      log.write('warn', 'deleted-log-failed', `Failed to purge deleted topic ${topic}: ${error.message}`)
-      return failed(ErrorCode.KAFKA_STORAGE_ERROR)
-    }
+    if (!(await deletedLogs.purge(topicId))) return failed(ErrorCode.REASSIGNMENT_IN_PROGRESS)
+  }
+  try {
+    // A repeated request finds no logs, but the first one may not be durable yet.
+    await deletedLogs?.sync()
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    log.write('warn', 'deleted-log-failed', `Failed to purge the deleted topics with ids ${topicIds.join(', ')}: ${error.message}`)
+    return failed(ErrorCode.KAFKA_STORAGE_ERROR)
   }
   return { results: [] }
 }

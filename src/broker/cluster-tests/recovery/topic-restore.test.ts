@@ -230,6 +230,44 @@ for (const action of ['restore', 'purge']) {
   })
 }
 
+/** Deletes a topic of 100 partitions, and waits until the broker keeps their logs durably. */
+async function withLargeDeletedTopic(retentionMs: number) {
+  const started = await cluster(1, { 'odradek.deleted.topic.retention.ms': String(retentionMs) }, { brokerMetadataPerSlice: 1 })
+  const { world, remove, list } = started
+  await ask(world, 1, apis.createTopics, {
+    topics: [{ name: 'wide', numPartitions: 100, replicationFactor: 1, assignments: [], configs: [] }],
+  })
+  await world.clock.advance(2_000)
+  const topicId = world.partition('wide', 0)?.topicId ?? NO_UUID
+  await remove(false, 'wide')
+  await world.clock.advance(3_000)
+  assert.equal((await list())[0]?.replicas.length, 100)
+  const { disk } = world.node(1)
+  const directories = () => disk.list('/data/1').filter((it) => it.startsWith('wide-'))
+  const manifests = () => directories().filter((it) => disk.exists(`/data/1/${it}/${manifestName}`)).length
+  return { ...started, topicId, directories, manifests }
+}
+
+test('a large deleted topic expires as a whole, and its logs are erased in time slices', async () => {
+  const { world, list, directories, manifests } = await withLargeDeletedTopic(10_000)
+  await world.until(() => manifests() < 100, 10_000)
+  assert.ok(manifests() > 50, `one step removed ${100 - manifests()} manifests`)
+  assert.deepEqual(await list(), [])
+  await world.until(() => directories().length === 0, 10_000)
+})
+
+test('a repeated purge is acknowledged only when a power loss cannot bring the topic back', async () => {
+  const { world, client, list, topicId, manifests } = await withLargeDeletedTopic(600_000)
+  const purge = (sender: AdminClient) => alterDeletedReplicas(sender, 1, 'purge', purgeReplicasField.write({ topicIds: [topicId] }))
+  void purge(world.admin()).catch(() => undefined)
+  await world.until(() => manifests() < 100, 1_000)
+  assert.ok(manifests() > 50, `one step removed ${100 - manifests()} manifests`)
+  await world.run(purge(client))
+  world.kill(1, true)
+  await start(world, 1)
+  assert.deepEqual(await list(), [])
+})
+
 test('a purge erases a topic, also on a broker that was down, and also after its deletion', async () => {
   const { world, client, remove, list } = await cluster(2, {}, { quorum: 'kraft' })
   await createTopic(world, 'u', 2)
