@@ -1,6 +1,6 @@
 // Formats, starts, signals and waits for one process of the cluster under test, Odradek or Kafka.
 import { appendFileSync, closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve as resolvePath } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
@@ -36,7 +36,7 @@ const mainOf = (directory) =>
 
 /** Adds the build in a dist directory to `programs`, and returns its kind. @param {string} directory */
 export function addBuild(directory) {
-  programs[directory] = odradek(() => mainOf(directory))
+  programs[directory] = odradek(() => mainOf(resolvePath(directory)))
   return /** @type {keyof typeof programs} */ (directory)
 }
 
