@@ -134,7 +134,7 @@ export class LogDirectory {
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
     this.checkpointMarker = new CheckpointMarker(ports.disk, options.path)
     this.unopened = new UnopenedLogs(ports, options.shared.files, this.paths)
-    this.kept = new KeptLogs(ports, options)
+    this.kept = new KeptLogs(ports, options, (path) => this.pendingDeletions.push(path))
     this.setAside = new SetAsideLogs(ports, options.path, (path) => this.pendingDeletions.push(path))
     this.futureLogs = new FutureLogs(ports)
     this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
@@ -503,15 +503,15 @@ export class LogDirectory {
 
   /** Queues a kept or stray log for deletion. That is durable after `kept.sync`. Throws DiskError. */
   erase(path: string): void {
-    this.kept.discard(path)
-    if (isStrayName(path)) {
-      this.kept.maybeRemoveManifest(path)
-      this.setAside.erase(path)
-    } else this.pendingDeletions.push(path)
+    if (!isStrayName(path)) return this.kept.discard(path)
+    this.kept.removeManifest(path)
+    this.kept.forget(path)
+    // The manifest's removal needs an fsync under the directory's new name.
+    this.kept.onManifestChanged(this.setAside.erase(path))
   }
 
   get hasPendingDeletions(): boolean {
-    return this.pendingDeletions.length > 0
+    return this.pendingDeletions.length > 0 || this.kept.hasDiscarded
   }
 
   /** Turns a reserved log into the log of a restored topic, which `create` then opens. It can be repeated after a crash. Rejects with DiskError. */
@@ -588,10 +588,10 @@ export class LogDirectory {
     this.journalRecovery.removeExpired()
     // Freeing space must not need space. A full directory deletes its journal anyway.
     if (!this.isFull) await this.checkpointDeletions()
+    else if (this.pendingDeletions.length === 0 && !this.abandoned) this.kept.maybeQueueOneDiscarded()
     const path = this.pendingDeletions[0]
     if (path === undefined || this.abandoned) return false
     if (this.erasedFromJournal === 0 && !this.isFull) return this.removeDeleted()
-    this.kept.maybeRemoveManifest(path)
     await this.ports.disk.discardTree(path)
     this.pendingDeletions.shift()
     this.erasedFromJournal = Math.max(0, this.erasedFromJournal - 1)

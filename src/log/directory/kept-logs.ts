@@ -34,17 +34,19 @@ type KeptLogsOptions = Pick<PartitionLogOptions, 'shared' | 'producerIdExpiratio
 export class KeptLogs {
   private readonly ports: LogPorts
   private readonly options: KeptLogsOptions
+  private readonly deleteLater: (path: string) => void
   private readonly byPath = new Map<string, KeptLog>()
   /** By the new topic's id and the partition. */
   private readonly reserved = new Map<string, KeptLog>()
   /** The directories whose manifest was written or removed since the last `sync`. */
   private readonly unsynced = new Set<string>()
-  /** The discarded directories that still have their manifest. A restart would keep them again. */
-  private readonly discarded = new Set<string>()
+  /** The discarded logs that a restart could keep again. Their files must stay, or it would keep half a log. */
+  private readonly discarded = new Map<string, KeptLog>()
   private isAbandoned = false
 
-  constructor(ports: LogPorts, options: KeptLogsOptions) {
+  constructor(ports: LogPorts, options: KeptLogsOptions, deleteLater: (path: string) => void) {
     this.ports = ports
+    this.deleteLater = deleteLater
     this.options = options
   }
 
@@ -75,24 +77,64 @@ export class KeptLogs {
     return { ...manifest, logStartOffset: readEpochs(this.ports, path, new Set(disk.list(path)))?.[0]?.startOffset ?? 0 }
   }
 
-  /** Call this after writing a directory's manifest without an fsync. */
+  /** Call this after writing or removing a directory's manifest without an fsync. */
   onManifestChanged(path: string): void {
     this.unsynced.add(path)
   }
 
-  /** Forgets the log at once. `sync` removes its manifest as background work, because a topic may have thousands of logs. */
+  /**
+   * Forgets the log at once. `sync` removes its manifest as background work, because a topic may have thousands of logs, and then queues its
+   * files for deletion. If the manifest cannot be removed, the log is kept again, so that it blocks no other deletion.
+   */
   discard(path: string): void {
+    const log = this.byPath.get(path)
+    if (log === undefined) return
     this.forget(path)
-    this.discarded.add(path)
+    this.discarded.set(path, log)
     this.onManifestChanged(path)
   }
 
-  /** Call this before the files of a discarded log are moved or deleted, so that a restart does not keep half a log. */
-  maybeRemoveManifest(path: string): void {
-    if (!this.discarded.has(path)) return
+  get hasDiscarded(): boolean {
+    return this.discarded.size > 0
+  }
+
+  /** Queues one discarded log for deletion without an fsync, which may fail on a full disk. */
+  maybeQueueOneDiscarded(): void {
+    const failures: DiskError[] = []
+    for (const log of this.discarded.values()) {
+      if (!this.tryRemovingManifest(log, failures)) continue
+      this.queueDiscarded(log.path)
+      break
+    }
+    this.logFailures(failures)
+  }
+
+  private queueDiscarded(path: string): void {
+    if (this.discarded.delete(path)) this.deleteLater(path)
+  }
+
+  removeManifest(path: string): void {
     if (this.isAbandoned) throw new DiskError('ENOENT', this.options.path, 'use after close of')
     if (this.ports.disk.exists(path)) this.ports.disk.remove(`${path}/${manifestName}`)
-    this.discarded.delete(path)
+  }
+
+  private tryRemovingManifest(log: KeptLog, failures: DiskError[]): boolean {
+    try {
+      this.removeManifest(log.path)
+      return true
+    } catch (error) {
+      if (!(error instanceof DiskError) || this.isAbandoned) throw error
+      this.discarded.delete(log.path)
+      this.index(log)
+      failures.push(error)
+      return false
+    }
+  }
+
+  private logFailures(failures: readonly DiskError[]): void {
+    if (failures[0] === undefined) return
+    const message = `Failed to erase ${failures.length} deleted log(s) in ${this.options.path}: ${failures[0].message}. Keeping them.`
+    this.ports.log.write('warn', 'deleted-log-failed', message)
   }
 
   /** The directory's lock is released, and its next owner may restore a log that still has its manifest. */
@@ -107,11 +149,14 @@ export class KeptLogs {
     const paths = [...this.unsynced]
     if (paths.length === 0) return
     this.unsynced.clear()
+    const removed: string[] = []
+    const failures: DiskError[] = []
     try {
       await forEachConcurrently(paths, concurrentSyncsMax, async (path) => {
         if (budget.mustWait('retention')) await budget.nextSlice('retention')
-        if (this.discarded.has(path)) this.maybeRemoveManifest(path)
-        else await syncExisting(disk, path, [manifestName])
+        const discarded = this.discarded.get(path)
+        if (discarded === undefined) await syncExisting(disk, path, [manifestName])
+        else if (this.tryRemovingManifest(discarded, failures)) removed.push(path)
         if (budget.mustWait('retention')) await budget.nextSlice('retention')
         await disk.syncDirectory(path).catch(ignoreMissing)
       })
@@ -119,7 +164,10 @@ export class KeptLogs {
     } catch (error) {
       for (const path of paths) this.unsynced.add(path)
       throw error
+    } finally {
+      this.logFailures(failures)
     }
+    for (const path of removed) this.queueDiscarded(path)
   })
 
   /** Reads the `-stray` directories again, because operators copy and delete them. */

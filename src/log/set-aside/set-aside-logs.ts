@@ -140,13 +140,14 @@ export class SetAsideLogs {
     this.tryWriteManifest(log.path, replaced)
   }
 
-  /** The rename comes first, so that a crash does not leave half a log. */
-  erase(path: string): void {
+  /** The rename comes first, so that a crash does not leave half a log. Returns the new path. */
+  erase(path: string): string {
     const at = parseStrayName(path)?.at
     const deleted = renamedPath(this.ports, `${this.root}/${partitionName(at?.topic ?? 'stray', at?.partition ?? 0)}`, '-delete')
     if (this.ports.disk.exists(path)) this.ports.disk.rename(path, deleted)
     this.byPath.delete(path)
     this.deleteLater(deleted)
+    return deleted
   }
 
   private newPath({ topic, partition }: TopicPartition, reason: SetAsideReason): string {
