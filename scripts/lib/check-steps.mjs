@@ -27,6 +27,7 @@ export const formattedFiles = [
   'scripts/**/*.mjs',
   'site/site.mjs',
   'site/.vitepress/*.mjs',
+  'site/.vitepress/search/*.mjs',
   'site/.vitepress/theme/*',
   'test/**/*.mjs',
   'test/**/*.cjs',

@@ -4,8 +4,8 @@ import { anchorOf } from '../../scripts/lib/markdown-links.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
 import { navigationOf } from '../../scripts/lib/site-pages.mjs'
 import { sizeImages } from './image-sizes.mjs'
-import { anchorRows } from './search-entries.mjs'
-import { miniSearch } from './search.mjs'
+import { miniSearch, searchDialog } from './search/build.mjs'
+import { anchorEntries } from './search/entries.mjs'
 
 const { description, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
@@ -53,10 +53,13 @@ export default {
     attrs: { disable: true },
     languages: ['sh'],
     languageAlias: { crontab: 'shellscript' },
-    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames).use(anchorRows).use(sizeImages),
+    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames).use(anchorEntries).use(sizeImages),
   },
-  // In kB. The search index is one chunk, which loads when the search opens.
-  vite: { build: { chunkSizeWarningLimit: 3000 } },
+  vite: {
+    plugins: [searchDialog],
+    // In kB. The search index is one chunk, which loads when the search opens.
+    build: { chunkSizeWarningLimit: 4000 },
+  },
   themeConfig: {
     logo: '/favicon.svg',
     nav: [{ text: `Version ${version}`, link: '/project/CHANGELOG' }],

@@ -11,11 +11,11 @@ import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
 import { pathsBelow, root } from '../../../scripts/lib/paths.mjs'
 import { navigationOf, siteFilesOf } from '../../../scripts/lib/site-pages.mjs'
-import { searchEntriesOf } from '../../../site/.vitepress/search-entries.mjs'
+import { linkTextsOf, searchEntriesOf } from '../../../site/.vitepress/search/entries.mjs'
 import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
-/** Each question, and the page that must be among the first three results. */
+/** Each question, and the page or section that must be among the first three results. The questions are model-written and model-labelled. */
 const QUESTIONS = {
   'consumer lag': 'operations/consumer-groups',
   'renew certificate': 'operations/deploy',
@@ -40,6 +40,38 @@ const QUESTIONS = {
   'node-started': 'reference/log-events',
   NOT_ENOUGH_REPLICAS: 'troubleshooting/clients',
   'min.insync.replicas': 'reference/configuration',
+  // Abbreviations, and the terms of other products
+  'cron job': 'build/queues#run-a-cron-job',
+  'cancel a job': 'build/queues#cancel-a-job',
+  'switch from bullmq': 'build/move-from-bullmq',
+  SSO: 'operations/sign-on',
+  Ingress: 'reference/sign-on#ingress',
+  'skip a bad message': 'operations/consumer-groups#skip-a-record-that-blocks-a-partition',
+  'poison pill': 'build/retries',
+  'visibility timeout': 'reference/client#locks',
+  'pub/sub to multiple subscribers': 'concepts/groups#consumer-groups',
+  'multi AZ rack awareness': 'concepts/replication#racks-and-availability-zones',
+  'point in time recovery': 'operations/backup#go-back-to-before-a-mistake',
+  // Sentences
+  'how many partitions should I use': 'concepts/topics#choose-the-number-of-partitions',
+  'should I use a queue or a topic': 'concepts/topics#topics-and-queues',
+  'I deleted a topic by accident': 'operations/recovery#a-deleted-topic',
+  'send an email 10 minutes later': 'build/queues#delay-a-job',
+  'write to the database and publish atomically': 'build/outbox',
+  'keep messages forever': 'operations/topics#change-the-retention-or-another-setting',
+  // Rows without code, and list items
+  'what is a tombstone': 'concepts/glossary#item_tombstone',
+  'encryption at rest': 'project/SECURITY#item_encryption-at-rest',
+  'messages arrive out of order': 'troubleshooting/clients#item_records-are-out-of-order',
+  // Errors. The cause in the last one follows the 64th character.
+  'getaddrinfo ENOTFOUND broker': 'troubleshooting/clients',
+  'no space left on device': 'operations/recovery#a-full-disk',
+  'KafkaJSProtocolError at createErrorFromCode in the billing service: This server does not host this topic-partition':
+    'troubleshooting/clients#row_this-server-does-not-host-this-topic-partition',
+  // Typos and unfinished words
+  'kuberentes deployment': 'operations/containers',
+  'retenton policy': 'concepts/topics#retention-and-log-compaction',
+  grafa: 'operations/monitoring',
 }
 
 function manualOf(t, pages) {
@@ -96,6 +128,29 @@ test('sections and anchored table rows are separate search entries, below their 
       { anchor: 'Next', titles: ['Page', 'Next'], text: 'End' },
     ],
   )
+})
+
+test('a list item is a search entry, and stays part of its section', () => {
+  const html = '<h1 id="page">Page <a class="header-anchor"></a></h1><li id="item_slow"><strong>Slow.</strong> Add a broker.</li>'
+  assert.deepEqual(
+    [...searchEntriesOf(html)],
+    [
+      { anchor: 'page', titles: ['Page'], text: 'Slow. Add a broker.' },
+      { anchor: 'item_slow', titles: ['Page', 'Slow.'], text: 'Add a broker.' },
+    ],
+  )
+})
+
+test('the texts of links belong to their targets in the manual', () => {
+  const pages = [
+    { path: 'build/a.md', content: '[undo it](./../b.md#restore), [see below](#end), [Kafka](https://kafka.apache.org)' },
+    { path: 'b.md', content: '[bring it back](#restore) and [the guide](./build/a.md)' },
+  ]
+  assert.deepEqual(Object.fromEntries(linkTextsOf(pages)), {
+    'b.md#restore': ['undo it', 'bring it back'],
+    'build/a.md#end': ['see below'],
+    'build/a.md': ['the guide'],
+  })
 })
 
 test('no code block has a prompt, which the copy button would copy along with the output', () => {
@@ -167,7 +222,7 @@ if (runsAllVariants) {
         await results.first().waitFor({ state: 'detached' })
         await page.fill('#localsearch-input', question)
         await results.first().waitFor()
-        return results.evaluateAll((links) => links.map((link) => link.pathname.slice(1).replace('.html', '')))
+        return results.evaluateAll((links) => links.map((link) => link.pathname.slice(1).replace('.html', '') + link.hash))
       }
       // The title of a decision. This search also loads the index.
       assert.doesNotMatch((await search('Every core is a pure state machine')).join(), /decisions|internals/)
@@ -175,7 +230,8 @@ if (runsAllVariants) {
       for (const [question, expected] of Object.entries(QUESTIONS)) {
         await t.test(question, async () => {
           const found = (await search(question)).slice(0, 3)
-          assert.ok(found.includes(expected), `${expected} is not among ${found.join(', ')}`)
+          const isFound = found.some((it) => it === expected || it.startsWith(`${expected}#`))
+          assert.ok(isFound, `${expected} is not among ${found.join(', ')}`)
         })
       }
     })
