@@ -464,7 +464,7 @@ export interface QueueDescription extends QueueSummary {
   readonly rateLimit: { readonly max: number; readonly perMs: number } | null
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly { readonly memberId: string; readonly clientId: string; readonly host: string }[]
-  /** Counters from which to compute rates. They count the offsets of the queue's topic, which include transaction markers. */
+  /** Counters from which to compute rates. They leave out markers and the copies of retried jobs, and can jump after a leader change. */
   readonly totals: { readonly added: number; readonly finished: number } | null
 }
 
