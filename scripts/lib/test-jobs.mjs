@@ -19,6 +19,7 @@ import { runQueue } from './test-lanes.mjs'
  * @property {number} load the share of a lane that the job reserves, at most 1
  * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
  * @property {NodeJS.ProcessEnv} [env]
+ * @property {number} [timeoutMs] by default, the limit of its tier
  * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', cause?: string, isSuite?: boolean, ms?: number }} Outcome
  * @typedef {import('./test-lanes.mjs').Lane} Lane
  * @typedef {{ job: Job, ms: number, outcomes: Outcome[] }} JobResult
@@ -27,6 +28,8 @@ import { runQueue } from './test-lanes.mjs'
 const timeoutMs = 20 * 60_000
 /** For background jobs, and for the full tier with its emulated hosts. On two cores, that tier's campaign takes over two hours. */
 const longTimeoutMs = 360 * 60_000
+/** The time in which a stopped process may clean up. One whose event loop is blocked never runs its handler for SIGTERM. */
+const killAfterMs = 10_000
 /** The summary repeats this much of each failure, because CI services often show only the end of the output. */
 const causeCharsMax = 600
 /** A run that CI kills prints no summary, so its failures are repeated at this interval. */
@@ -94,8 +97,9 @@ async function runJob(job, lane, isLive) {
     cwd: root,
     env,
     stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
-    timeout: job.isBackground || env.ODRADEK_TIER === 'full' ? longTimeoutMs : timeoutMs,
   })
+  const limitMs = job.timeoutMs ?? (job.isBackground || env.ODRADEK_TIER === 'full' ? longTimeoutMs : timeoutMs)
+  const timers = [setTimeout(() => child.kill(), limitMs), setTimeout(() => child.kill('SIGKILL'), limitMs + killAfterMs)]
   closeSync(output)
   if (job.isBackground) setPriority(child.pid, constants.priority.PRIORITY_LOW)
   const cleanUp = () => {
@@ -104,6 +108,7 @@ async function runJob(job, lane, isLive) {
   }
   process.once('exit', cleanUp)
   const [status, signal] = await once(child, 'exit')
+  for (const timer of timers) clearTimeout(timer)
 
   const ms = performance.now() - started
   const cpuSeconds = takeChildCpuSeconds()

@@ -1,5 +1,7 @@
 // @tier integration
-// The tags of test files, and the options of scripts/test.mjs.
+// @needs little-cpu
+// @seconds 20
+// The tags of test files, the time limit of a process, and the options of scripts/test.mjs.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -7,7 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { changedFiles } from '../../scripts/lib/changed-files.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
-import { withSourcePositions } from '../../scripts/lib/test-jobs.mjs'
+import { runJobs, withSourcePositions } from '../../scripts/lib/test-jobs.mjs'
 import { jobsFor } from '../../scripts/lib/test-plan.mjs'
 import { parseTestFile } from '../../scripts/lib/test-tiers.mjs'
 import { runOrThrow } from './peers.mjs'
@@ -92,4 +94,11 @@ test('a name filter runs only the matching tests, and fails if there are none', 
   const { status, stdout } = run('rig/test-runner', '--name', '^no such test')
   assert.match(stdout, /No test matches/)
   assert.equal(status, 1)
+})
+
+test('a process whose event loop is blocked is killed after its time limit, and fails', async () => {
+  const script = join(temporaryDirectory('blocked'), 'blocked.mjs')
+  writeFileSync(script, "process.on('SIGTERM', () => process.exit(1))\nAtomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)\n")
+  const [{ outcomes }] = await runJobs([{ name: 'blocked', args: [script], load: 1, seconds: 1, timeoutMs: 2_000 }], [{}])
+  assert.deepEqual(outcomes, [{ name: 'the process timed out', file: 'blocked', result: 'failed' }])
 })
