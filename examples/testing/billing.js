@@ -18,6 +18,8 @@ export async function startBilling(brokers) {
     },
   })
   return async () => {
+    // kafkajs can block the process if it disconnects just after a broker has left. Once it starts a fetch, that risk has passed.
+    await new Promise((resolve) => consumer.on(consumer.events.FETCH_START, resolve))
     await consumer.disconnect()
     await producer.disconnect()
   }

@@ -38,6 +38,7 @@ exports.kafkajsFailover = (startCluster) =>
     const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50, maxRetryTime: 500 } })
     const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner, retry: { retries: 50 } })
     const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 50, retry: { retries: 50 } })
+    let isRunning = false
     await producer.connect()
     return {
       produce: (batch) => producer.send({ topic, messages: batch.map((value) => ({ value })) }),
@@ -45,9 +46,14 @@ exports.kafkajsFailover = (startCluster) =>
         const consumed = []
         await consumer.subscribe({ topic, fromBeginning: true })
         await consumer.run({ eachMessage: async ({ message }) => void consumed.push(String(message.value)) })
+        isRunning = true
         return consumed
       },
-      close: () => Promise.all([producer.disconnect(), consumer.disconnect()]),
+      async close() {
+        // See "A disconnect that never returns" in docs/reference/client-workarounds.md.
+        if (isRunning) await new Promise((resolve) => consumer.on(consumer.events.FETCH_START, resolve))
+        await Promise.all([consumer.disconnect(), producer.disconnect()])
+      },
     }
   })
 
