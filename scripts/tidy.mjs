@@ -309,6 +309,12 @@ for (const { name } of missingPlatforms(JSON.parse(readFileSync(join(root, 'pack
 
 problems.push(...versionProblems(root))
 
+for (const file of walk(join(root, 'test'), (name) => name.endsWith('.mjs'))) {
+  const text = readFileSync(file, 'utf8')
+  if (text.includes("from 'kafkajs'") && text.includes('.consumer(') && !text.includes('/kafkajs-guard.mjs'))
+    report(file, 0, 'a kafkajs consumer can block the process when it disconnects: import test/rig/kafkajs-guard.mjs')
+}
+
 // Unfinished work and disabled tests.
 for (const file of [
   ...sources,

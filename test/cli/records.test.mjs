@@ -8,6 +8,7 @@ import fc from 'fast-check'
 import kafkajs from 'kafkajs'
 import { cliFor } from '../rig/cli.mjs'
 import { startClientCluster } from '../rig/client-cluster.mjs'
+import '../rig/kafkajs-guard.mjs'
 import { until } from '../rig/processes.mjs'
 
 const cluster = await startClientCluster()

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import kafkajs from 'kafkajs'
 import { buildBatch } from './build.mjs'
+import './kafkajs-guard.mjs'
 import { until } from './processes.mjs'
 import { ask } from './wire.mjs'
 

@@ -1,7 +1,7 @@
 // Runs the steps of transaction-scenario.mjs with kafkajs.
 import { setTimeout as sleep } from 'node:timers/promises'
 import kafkajs from 'kafkajs'
-import './kafkajs-stop.mjs'
+import './kafkajs-guard.mjs'
 import { until } from './processes.mjs'
 
 const fetchWaitMs = 20

@@ -1,15 +1,5 @@
-// Import this where a kafkajs consumer of the test's own process disconnects while brokers come and go.
-//
-// kafkajs 2.2.4 replaces its fetchers when the list of brokers changes, even if `disconnect` has been called meanwhile. Nothing stops the new
-// ones, and their fetches return at once, so they block the event loop for good. A fetch that fails ends them. Other fetches are unchanged.
-import kafkajs from 'kafkajs'
-import Runner from 'kafkajs/src/consumer/runner.js'
+import './kafkajs-guard.mjs'
 import { until } from './processes.mjs'
-
-const { fetch } = Runner.prototype
-Runner.prototype.fetch = function (nodeId) {
-  return this.running ? fetch.call(this, nodeId) : Promise.reject(new kafkajs.KafkaJSError('The consumer has stopped'))
-}
 
 /**
  * A consumer that can be stopped soon after a crash. kafkajs ignores `disconnect` while it restarts, and then keeps its partitions.

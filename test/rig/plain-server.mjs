@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import kafkajs from 'kafkajs'
+import './kafkajs-guard.mjs'
 import { programs } from './node.mjs'
 import { spawnBound, until } from './processes.mjs'
 

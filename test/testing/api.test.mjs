@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { startCluster } from 'odradek/testing'
+import '../rig/kafkajs-guard.mjs'
 
 const { CompressionTypes, Kafka, logLevel, Partitioners } = kafkajs
 

@@ -9,6 +9,7 @@ import { avro, json, text, topic as typedTopic } from 'odradek/client'
 import { startCluster } from 'odradek/testing'
 import * as v from 'valibot'
 import { freeDevPort } from '../cli/dev-process.mjs'
+import '../rig/kafkajs-guard.mjs'
 import { freePorts, until } from '../rig/processes.mjs'
 
 const { Kafka, logLevel, Partitioners } = kafkajs

@@ -5,6 +5,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster } from 'odradek/testing'
+import '../rig/kafkajs-guard.mjs'
 
 const retry = { initialRetryTime: 10, maxRetryTime: 50, retries: 20 }
 /** @type {import('odradek/testing').Cluster} */

@@ -6,6 +6,7 @@ import { after, before, test } from 'node:test'
 import { Producer, stringSerializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster } from 'odradek/testing'
+import '../rig/kafkajs-guard.mjs'
 import { temporaryDirectory, until } from '../rig/processes.mjs'
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, Partitioners, ResourcePatternTypes } = kafkajs

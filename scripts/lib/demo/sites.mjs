@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual, promisify } from 'node:util'
 import kafkajs from 'kafkajs'
+import '../../../test/rig/kafkajs-guard.mjs'
 import { printer, program, since, startCluster, startNodes, stopClusters, until } from './clusters.mjs'
 import { partitions, topic, Writer } from './writer.mjs'
 

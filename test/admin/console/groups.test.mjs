@@ -7,6 +7,7 @@ import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig
 import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { joinShareGroup, joinStreamsGroup, quickGroups } from '../../rig/group-members.mjs'
+import '../../rig/kafkajs-guard.mjs'
 
 const groupId = 'team/<b id="injected">billing</b> 100%'
 const clientId = 'app/<img id="injected" src=x>'

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import '../../rig/kafkajs-stop.mjs'
+import '../../rig/kafkajs-guard.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 
 const topic = 'rolled'

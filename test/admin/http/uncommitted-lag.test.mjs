@@ -7,6 +7,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { joinConsumerGroup, joinShareGroup, joinStreamsGroup, quickGroups } from '../../rig/group-members.mjs'
+import '../../rig/kafkajs-guard.mjs'
 
 const cluster = await startCluster({ kind: 'odradek', nodes: 1, security: 'plaintext', http: true, properties: quickGroups })
 after(() => cluster.stop())

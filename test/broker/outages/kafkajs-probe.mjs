@@ -1,6 +1,7 @@
 // kafkajs producers and group consumers that report their progress. clients.mjs defines the argument and the output.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, Partitioners } from 'kafkajs'
+import '../../rig/kafkajs-guard.mjs'
 import { until } from '../../rig/processes.mjs'
 
 const { bootstrap, partitions, intervalMs, clients } = JSON.parse(process.argv[2] ?? '')

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
+import '../../rig/kafkajs-guard.mjs'
 import { applyLayout, createOffsetsTopic, groupCoordinatedBy } from '../../system/chaos/layout.mjs'
 import { startCluster, underTest, until } from '../../rig/cluster.mjs'
 

@@ -10,6 +10,7 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { median } from '../../../bench/results.mjs'
 import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
+import '../../rig/kafkajs-guard.mjs'
 import { ShareMember } from '../../rig/raw-share-groups.mjs'
 import { enableHeapSampling, sampleHeap } from './heap.mjs'
 

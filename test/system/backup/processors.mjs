@@ -1,7 +1,7 @@
 // Read-process-write loops with stock clients. Each runs until `isStopped()`, and rejects at the first error of its client.
 import { setTimeout as sleep } from 'node:timers/promises'
 import kafkajs from 'kafkajs'
-import '../../rig/kafkajs-stop.mjs'
+import '../../rig/kafkajs-guard.mjs'
 
 /**
  * @typedef {{ partition: number, offset: number, value: string }} Input

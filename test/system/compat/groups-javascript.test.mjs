@@ -8,6 +8,7 @@ import { after, before, describe, test } from 'node:test'
 import { Admin, Consumer, stringDeserializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster, until } from '../../rig/cluster.mjs'
+import '../../rig/kafkajs-guard.mjs'
 import { runRebalanceScenario, GroupFixture } from '../../rig/rebalance-scenario.mjs'
 import { partitionsOf, quickGroups } from '../../rig/groups.mjs'
 

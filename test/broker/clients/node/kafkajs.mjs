@@ -1,6 +1,7 @@
 // The application of kafkajs. With --safe, its producers come from odradek/kafkajs.
 import { Kafka } from 'kafkajs'
 import { safeProducer } from 'odradek/kafkajs'
+import '../../../rig/kafkajs-guard.mjs'
 import { brokers, offsetsAfter, plan, runRoles } from './roles.mjs'
 
 const kafka = new Kafka({ brokers })

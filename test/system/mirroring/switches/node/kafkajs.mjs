@@ -1,4 +1,5 @@
 import { Kafka } from 'kafkajs'
+import '../../../../rig/kafkajs-guard.mjs'
 import { brokers, plan, runRoles, tls } from './roles.mjs'
 
 // On a busy machine, even the first TLS handshake can outlast the default timeout of 1 s.
