@@ -464,8 +464,11 @@ export interface QueueDescription extends QueueSummary {
   readonly rateLimit: { readonly max: number; readonly perMs: number } | null
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly { readonly memberId: string; readonly clientId: string; readonly host: string }[]
-  /** Counters from which to compute rates. They leave out markers and the copies of retried jobs, and can jump after a leader change. */
-  readonly totals: { readonly added: number; readonly finished: number } | null
+  /**
+   * Counters from which to compute rates. They leave out markers and the copies of retried jobs, which `excluded` counts. If it falls, a
+   * leader has changed, and the counters jump.
+   */
+  readonly totals: { readonly added: number; readonly finished: number; readonly excluded: number } | null
 }
 
 /**
