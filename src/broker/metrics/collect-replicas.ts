@@ -2,7 +2,6 @@ import type { TimeSlices } from '../../base/time-slices.ts'
 import { logFamilies } from '../../base/metrics/families/logs.ts'
 import { replicaFamilies as families } from '../../base/metrics/families/replicas.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
-import { isRoutine } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
@@ -47,7 +46,7 @@ export async function collectReplicas(writer: MetricWriter, context: Context, re
   writer.add(logFamilies.corruptReplicas, replicas.corruptReplicas.found)
   writer.add(logFamilies.unreadableReplicas, unreadable)
   const setAside = replicas.setAside.list()
-  writer.add(logFamilies.setAsideLogs, replicas.setAside.undecided(setAside).filter((it) => !isRoutine(it.reason)).length)
+  writer.add(logFamilies.setAsideLogs, replicas.setAside.undecided(setAside).filter((it) => !it.isWarning).length)
   writer.add(
     logFamilies.setAsideBytes,
     setAside.reduce((sum, it) => sum + it.sizeBytes, 0),

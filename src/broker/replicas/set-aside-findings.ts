@@ -1,13 +1,22 @@
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
-import { isRoutine, type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
+import { type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
 
 const rangesNamedMax = 5
 
-/** One finding for each reason. */
-export function setAsideFindings(broker: NodeId, undecided: readonly ListedSetAside[]): NodeFinding[] {
-  return [...grouped(undecided, (it) => it.reason)].map(([reason, own]) => {
+export interface UndecidedLog extends ListedSetAside {
+  /** No acknowledged record is known to be at risk, so `health` passes. */
+  readonly isWarning: boolean
+}
+
+/** One finding for each reason and severity. */
+export function setAsideFindings(broker: NodeId, undecided: readonly UndecidedLog[]): NodeFinding[] {
+  return [...grouped(undecided, (it) => it.isWarning)].flatMap(([isWarning, logs]) => findingsOf(broker, logs, isWarning))
+}
+
+function findingsOf(broker: NodeId, logs: readonly ListedSetAside[], isWarning: boolean): NodeFinding[] {
+  return [...grouped(logs, (it) => it.reason)].map(([reason, own]) => {
     const ranges = own.slice(0, rangesNamedMax).map(rangeText).join(', ')
     const more = own.length > rangesNamedMax ? ` and ${own.length - rangesNamedMax} more` : ''
     return {
@@ -17,7 +26,7 @@ export function setAsideFindings(broker: NodeId, undecided: readonly ListedSetAs
         'Run "odradek set-aside list", and recover or discard them.',
       nodes: [broker],
       partitions: [...new Set(own.map((it) => partitionName(it.topic, it.partition)))],
-      isWarning: isRoutine(reason),
+      isWarning,
     }
   })
 }

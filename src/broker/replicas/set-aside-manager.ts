@@ -3,13 +3,14 @@ import { type Millis, NO_UUID, partitionName } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { readBatches, type SetAsidePage } from '../../log/set-aside/read-batches.ts'
 import { isRefetched, type SetAsideLog } from '../../log/set-aside/set-aside-logs.ts'
+import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
-import type { ListedSetAside, SetAsideRead } from '../../protocol/set-aside.ts'
+import { isRoutine, type ListedSetAside, type SetAsideRead } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { continuityOf } from './log-disposal.ts'
-import { mayHaveLostRecords } from './lost-records.ts'
+import { hasOnlyMissedElections, mayHaveLostRecords } from './lost-records.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
-import { setAsideFindings } from './set-aside-findings.ts'
+import { setAsideFindings, type UndecidedLog } from './set-aside-findings.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view'>
 
@@ -55,8 +56,10 @@ export class SetAsideManager {
   }
 
   /** The logs that need an operator. The old log of a replica that starts over needs none while the leader has its records. */
-  undecided(logs = this.list()): readonly ListedSetAside[] {
-    return logs.filter((it) => !it.isReplaced && (this.context.view.isSuspended || !this.isSpareDuplicate(it)))
+  undecided(logs = this.list()): readonly UndecidedLog[] {
+    return logs
+      .filter((it) => !it.isReplaced && (this.context.view.isSuspended || !this.isSpareDuplicate(it)))
+      .map((it) => ({ ...it, isWarning: isRoutine(it.reason) || this.isLateCopy(it) }))
   }
 
   findings(): readonly NodeFinding[] {
@@ -105,6 +108,19 @@ export class SetAsideManager {
     return (image.partition(topicId, partition)?.leader ?? -1) >= 0 && !mayHaveLostRecords(image, topicId, partition, lastEpoch)
   }
 
+  /** Whether only elections that showed no loss keep the log from being replaced. It is then no more alarming than a `late` one. */
+  private isLateCopy({ reason, topicId, partition, lastEpoch }: ListedSetAside): boolean {
+    const { image, isSuspended } = this.context.view
+    if (!isRefetched(reason) || isSuspended) return false
+    return this.hasCompleteReplica(image.partition(topicId, partition)) && hasOnlyMissedElections(image, topicId, partition, lastEpoch)
+  }
+
+  /** Whether the partition has a leader, and this broker's replica is in sync or has moved away. */
+  private hasCompleteReplica(state: PartitionImage | undefined): boolean {
+    const { nodeId } = this.context.config
+    return state !== undefined && state.leader >= 0 && (state.isr.includes(nodeId) || !state.replicas.includes(nodeId))
+  }
+
   private erase(directory: LogDirectory, { path, topic, partition, startOffset, endOffset }: SetAsideLog, cause: string): boolean {
     if (directory.kept.isReserved(path)) return false
     directory.erase(path)
@@ -127,7 +143,7 @@ export class SetAsideManager {
   }
 
   private isReplaced({ reason, sizeBytes, topic, topicId, partition, lastEpoch }: SetAsideLog): boolean {
-    const { view, config } = this.context
+    const { view } = this.context
     const { image } = view
     if (reason !== 'stray' && sizeBytes === 0) return true
     if (!isRefetched(reason) || view.isSuspended) return false
@@ -135,9 +151,7 @@ export class SetAsideManager {
     // A topic never shrinks, so a namesake without this partition is the successor of a deleted topic.
     if (current === undefined || (topicId === NO_UUID && partition >= current.partitions.length))
       return continuityOf(this.context) !== 'broken'
-    const state = current.partitions[partition]
-    if (state === undefined || state.leader < 0 || mayHaveLostRecords(image, current.id, partition, lastEpoch)) return false
-    return state.isr.includes(config.nodeId) || !state.replicas.includes(config.nodeId)
+    return this.hasCompleteReplica(current.partitions[partition]) && !mayHaveLostRecords(image, current.id, partition, lastEpoch)
   }
 
   private directoryOf(path: string): LogDirectory | undefined {

@@ -211,7 +211,7 @@ export class SetAsideLogs {
 }
 
 /** Whether the broker normally gets the same records again from the leader. */
-export function isRefetched(reason: SetAsideReason): boolean {
+export function isRefetched(reason: string): boolean {
   return reason === 'corrupt' || reason === 'duplicate'
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { evaluateHealth } from '../../../admin/health/evaluate.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
+import { reassign } from '../../../admin/rebalance/reassignments.ts'
 import { listSetAside } from '../../../admin/set-aside/list.ts'
 import { createTopic } from '../../../admin/topic-changes.ts'
 import type { NodeId } from '../../../base/units.ts'
@@ -140,6 +141,27 @@ for (const [name, options] of Object.entries(variants)) {
     assert.deepEqual(await cluster.findings(), ['warning set-aside-data'])
   })
 }
+
+test('a spare copy is kept after an election without one log, and causes only a warning', async () => {
+  const cluster = await setUp({ nodes: 4 })
+  const { world, admin } = cluster
+  const states = async () => (await world.run(listSetAside(admin))).entries.map((it) => [it.reason, it.isReplaced])
+  world.kill(4)
+  await world.run(reassign(admin, [{ ...at, to: [1, 2, 3] }]))
+  await world.until(() => world.partition('t', 0)?.replicas.length === 3, 30_000)
+  world.start(4)
+  await world.untilAllServe()
+  assert.deepEqual(await states(), [['duplicate', true]])
+  await cluster.write('b')
+  cluster.cutPower()
+  for (const id of [2, 3, 4]) world.start(id)
+  await world.until(() => (world.partition('t', 0)?.uncleanEpoch ?? -1) >= 0, 60_000)
+  world.start(1)
+  await world.until(() => world.partition('t', 0)?.isr.length === 3, 60_000)
+  assert.equal(cluster.texts(1), 'ab')
+  assert.deepEqual(await states(), [['duplicate', false]])
+  assert.deepEqual(await cluster.findings(), ['warning set-aside-data'])
+})
 
 test('durability that is switched on after a power loss is no evidence, and the longest log leads', async () => {
   const cluster = await setUp({ isDurable: false })
