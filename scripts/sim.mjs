@@ -9,11 +9,11 @@
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload NAME                                                one of these; * marks those that --shrink supports
 import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { optionsOf } from './lib/options.mjs'
 import { root } from './lib/paths.mjs'
 import { runCampaign, runOne } from './lib/sim-campaign.mjs'
-import { describeWorkloads, workloads } from './lib/sim-workloads.mjs'
+import { commandFor, runSeeds } from './lib/sim-seeds.mjs'
+import { coreSimulations, describeWorkloads, workloads } from './lib/sim-workloads.mjs'
 import { prepare } from './prepare.mjs'
 
 const seedsPerRound = 200
@@ -66,62 +66,30 @@ if (only === 'cluster' || workload !== 'mixed' || seed !== undefined || minutes 
   }
   process.exit(await runCampaign({ dist, quorum, workload, ...limits, savesResults: values.ledger }))
 }
-const load = (...names) => import(pathToFileURL(join(dist, 'sim', ...names)).href)
-const { simulate } = await load('raft-simulation.js')
-const { drawVoterChanges } = await load('raft-simulation-options.js')
-const { simulateGroups } = await load('groups', 'simulate-groups.js')
-const { simulateReplication } = await load('replication', 'simulate-replication.js')
-const { simulateJournal } = await load('journal', 'simulate-journal.js')
-const { simulateLogCrash } = await load('log-crash.js')
-
-/**
- * @typedef {{ name: string, run: (first: number, count: number) => Promise<string | null> }} Simulation `run` returns the failure report,
- * or null
- */
-
-/** Wraps a function that simulates one seed and throws on failure. */
-function bySeed(name, simulateOne) {
-  return {
-    name,
-    async run(first, count) {
-      try {
-        for (let seed = first; seed < first + count; seed += 1) await simulateOne(seed)
-        return null
-      } catch (error) {
-        return error instanceof Error ? error.message : String(error)
-      }
-    },
-  }
+const simulations = Object.keys(coreSimulations).filter((name) => only === undefined || only === name)
+if (simulations.length === 0) {
+  process.stderr.write(`--only takes ${Object.keys(coreSimulations).join(', ')} or cluster\n`)
+  process.exit(64)
 }
 
-/** @type {Simulation[]} */
-const all = [
-  bySeed('quorum', (seed) => simulate(seed)),
-  bySeed('voters', (seed) => simulate(seed, drawVoterChanges(seed))),
-  bySeed('replication', (seed) => simulateReplication(seed)),
-  bySeed('log', (seed) => simulateLogCrash(seed)),
-  bySeed('journal', (seed) => simulateJournal(seed)),
-  bySeed('groups', (seed) => simulateGroups(seed)),
-]
-const simulations = all.filter(({ name }) => only === undefined || only === name)
-if (simulations.length === 0) {
-  process.stderr.write(`--only takes ${all.map(({ name }) => name).join(', ')} or cluster\n`)
-  process.exit(64)
+/** Exits at the first failure. @param {string} name @param {number} first @param {number} count */
+async function runCoreSimulation(name, first, count) {
+  let next = first
+  const take = () => (next < first + count ? next++ : null)
+  await runSeeds({ dist, workload: name }, take, ({ seed: failed, failure }) => {
+    if (failure === null) return
+    process.stdout.write(`${name}, seed ${failed}:\n${failure.description}\nTo reproduce: ${commandFor({ workload: name }, failed)}\n`)
+    process.exit(1)
+  })
 }
 
 const begin = performance.now()
 for (let first = from; first < from + seeds; first += seedsPerRound) {
   const count = Math.min(seedsPerRound, from + seeds - first)
   const times = []
-  for (const { name, run } of simulations) {
+  for (const name of simulations) {
     const start = performance.now()
-    const failure = await run(first, count)
-    if (failure !== null) {
-      process.stdout.write(
-        `${name}, seeds ${first} to ${first + count - 1}:\n${failure}\nTo reproduce: npm run sim -- --from ${first} --seeds ${count}\n`,
-      )
-      process.exit(1)
-    }
+    await runCoreSimulation(name, first, count)
     times.push(`${name} ${((performance.now() - start) / 1000).toFixed(1)} s`)
   }
   process.stdout.write(

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { root } from './paths.mjs'
+import { root, userCache } from './paths.mjs'
 
-const installedByCi = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'odradek-ci/helm/bin/helm')
+const installedByCi = join(userCache, 'odradek-ci/helm/bin/helm')
 
 /** The Helm that .ci/run installs, or else the one on PATH. */
 export const helmProgram = existsSync(installedByCi) ? installedByCi : 'helm'

@@ -1,31 +1,18 @@
 // Cluster simulation commands for scripts/sim.mjs: a campaign of many seeds on all CPUs, or one seed to explain or shrink.
-import { execFileSync, fork } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { root } from './paths.mjs'
-import { workloads } from './sim-workloads.mjs'
+import { commandFor, runSeeds } from './sim-seeds.mjs'
+import { loadRunner, loadSimulation, workloads } from './sim-workloads.mjs'
 
 const resultsDirectory = join(root, '.build', 'sim')
 const progressMs = 10_000
-/** Each worker repeats one in this many seeds, to check determinism. */
-const repeatEvery = 100
-
-function load(dist, module) {
-  return import(pathToFileURL(join(dist, 'sim', `${module}.js`)).href)
-}
-
-/** The functions that run one seed of a workload, and describe its failure. */
-export async function loadRunner(dist, workload) {
-  const { describeFailure } = await load(dist, 'scenario/seed-result')
-  const { runSeed } = await load(dist, workloads[workload].module)
-  return { runSeed, describeFailure }
-}
 
 /** Runs `count` seeds starting at `from`, or as many as fit into `minutes`. Resolves with the exit status. */
 export async function runCampaign({ dist, quorum, workload, from, count, minutes, jobs, savesResults }) {
-  const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await load(dist, 'campaign/results')
+  const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await loadSimulation(dist, 'campaign/results')
   // One file per quorum type and workload, because the same seed is a different run in each.
   const resultsPath = join(resultsDirectory, `results-${quorum}${workload === 'mixed' ? '' : `-${workload}`}.md`)
   const known = existsSync(resultsPath) ? readFileSync(resultsPath, 'utf8') : resultsHeader
@@ -41,7 +28,7 @@ export async function runCampaign({ dist, quorum, workload, from, count, minutes
   }
   const timer = setInterval(printProgress, progressMs)
   const processes = Array.from({ length: jobs ?? availableParallelism() }, () =>
-    runProcess([dist, quorum, workload], take, (result) => onResult(result, { quorum, workload }, totals, addReport)),
+    runSeeds({ dist, workload, quorum }, take, (result) => onResult(result, { quorum, workload }, totals, addReport)),
   )
   await Promise.all(processes)
   clearInterval(timer)
@@ -61,51 +48,7 @@ function onResult({ seed, report, failure }, { quorum, workload }, totals, addRe
   totals.findings.push({ seed, rule: failure.rule })
   const { shrinks } = workloads[workload]
   const hint = shrinks === undefined ? '' : `   (--shrink minimizes the ${shrinks})`
-  const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
-  process.stdout.write(`${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`)
-}
-
-/** Workers are processes and not threads, so they do not contend for memory. */
-function runProcess(args, take, onDone) {
-  return new Promise((resolve, reject) => {
-    const child = fork(new URL('./sim-cluster.mjs', import.meta.url), args, { serialization: 'advanced' })
-    let isDone = false
-    const give = () => {
-      const seed = take()
-      if (seed !== null) return child.send(seed)
-      isDone = true
-      child.disconnect()
-    }
-    let done = 0
-    const onMessage = async (result) => {
-      onDone(result)
-      done += 1
-      if (done % repeatEvery === 0 && result.failure === null) await repeat(args, result, onDone)
-      give()
-    }
-    child.on('message', (result) => void onMessage(result).catch(reject))
-    child.on('error', reject)
-    child.on('exit', (code, signal) => {
-      if (isDone) return resolve()
-      reject(new Error(`a campaign worker exited unexpectedly (${signal ?? code})`))
-    })
-    give()
-  })
-}
-
-/** Repeats a seed in a fresh process. State that leaks from one seed to the next would make failures irreproducible. */
-async function repeat(args, { seed, report }, onDone) {
-  const seeds = [seed]
-  await runProcess(
-    args,
-    () => seeds.pop() ?? null,
-    (alone) => {
-      const digest = alone.report?.digest ?? alone.failure.rule
-      if (digest === report.digest) return
-      const description = `seed ${seed} has digest ${digest} in a fresh process, but ${report.digest} after other seeds: state leaks between seeds`
-      onDone({ seed, report: null, failure: { rule: 'determinism', description } })
-    },
-  )
+  process.stdout.write(`${failure.description}\nTo reproduce: ${commandFor({ workload, quorum }, seed)}${hint}\n\n`)
 }
 
 function progressOf(totals) {
@@ -143,8 +86,8 @@ export async function runOne({ dist, quorum, workload, seed, explain, shrinks })
 
 async function shrinkOne(dist, overrides, seed, { runSeed, describeFailure }) {
   const { shrinks } = workloads[overrides.workload]
-  const { shrinkFaults } = await load(dist, 'campaign/shrink')
-  const { shrinkSteps } = await load(dist, 'scenario/shrink')
+  const { shrinkFaults } = await loadSimulation(dist, 'campaign/shrink')
+  const { shrinkSteps } = await loadSimulation(dist, 'scenario/shrink')
   const shrunk = await (shrinks === 'faults' ? shrinkFaults(seed, overrides) : shrinkSteps(seed, overrides, runSeed))
   if (shrunk === null) {
     process.stdout.write(`seed ${seed} passed\n`)

@@ -1,4 +1,23 @@
-// The workloads of `npm run sim -- --kind cluster`.
+// The simulations of `npm run sim`: those of one core, and the workloads of `--kind cluster`.
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
+/**
+ * Each loads the function that simulates one seed, and throws if the seed fails. `load` imports a file of src/sim.
+ * @type {Readonly<Record<string, (load: (module: string) => Promise<any>) => Promise<(seed: number) => unknown>>>}
+ */
+export const coreSimulations = {
+  quorum: async (load) => (await load('raft-simulation')).simulate,
+  voters: async (load) => {
+    const { simulate } = await load('raft-simulation')
+    const { drawVoterChanges } = await load('raft-simulation-options')
+    return (seed) => simulate(seed, drawVoterChanges(seed))
+  },
+  replication: async (load) => (await load('replication/simulate-replication')).simulateReplication,
+  log: async (load) => (await load('log-crash')).simulateLogCrash,
+  journal: async (load) => (await load('journal/simulate-journal')).simulateJournal,
+  groups: async (load) => (await load('groups/simulate-groups')).simulateGroups,
+}
 
 /**
  * @typedef {object} Workload
@@ -50,6 +69,18 @@ export const workloads = {
     shrinks: 'steps',
     summary: 'run a queue through switches of sites, restores, elections and deploys',
   },
+}
+
+/** Imports a file of src/sim from a build. @param {string} dist @param {string} module */
+export function loadSimulation(dist, module) {
+  return import(pathToFileURL(join(dist, 'sim', `${module}.js`)).href)
+}
+
+/** The functions that run one seed of a workload, and describe its failure. @param {string} dist @param {string} workload */
+export async function loadRunner(dist, workload) {
+  const { describeFailure } = await loadSimulation(dist, 'scenario/seed-result')
+  const { runSeed } = await loadSimulation(dist, workloads[workload].module)
+  return { runSeed, describeFailure }
 }
 
 /** One line of `--help` for each workload. */

@@ -7,6 +7,7 @@ import { constants, setPriority, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { root } from './paths.mjs'
+import { simulationFlagsFor } from './simulation-node.mjs'
 import { runQueue } from './test-lanes.mjs'
 
 /**
@@ -18,11 +19,12 @@ import { runQueue } from './test-lanes.mjs'
  * @property {number} seconds the estimated duration
  * @property {number} load the share of a lane that the job reserves, at most 1
  * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
+ * @property {boolean} [isSimulation] gets the V8 flags for simulations
  * @property {NodeJS.ProcessEnv} [env]
  * @property {number} [timeoutMs] by default, the limit of its tier
  * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', cause?: string, isSuite?: boolean, ms?: number }} Outcome
  * @typedef {import('./test-lanes.mjs').Lane} Lane
- * @typedef {{ job: Job, ms: number, outcomes: Outcome[] }} JobResult
+ * @typedef {{ job: Job, ms: number, outcomes: Outcome[], output: string, wasStopped: boolean }} JobResult
  */
 
 const timeoutMs = 20 * 60_000
@@ -80,49 +82,87 @@ function takeChildCpuSeconds() {
   return ticks / 100
 }
 
-/** Prints the job's output in one piece when it ends, unless `isLive`. @param {Job} job @param {Lane} lane @returns {Promise<JobResult>} */
-async function runJob(job, lane, isLive) {
+/** @param {Job} job @param {Lane} lane @param {string} outcomesFile @param {boolean} isLive */
+function commandOf(job, lane, outcomesFile, isLive) {
+  const node = job.node ?? process.execPath
+  const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
+  const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
+  if (job.isSimulation) flags.push(...simulationFlagsFor(node))
+  if (isLive) flags.push('--enable-source-maps')
+  const pinning = lane.cpus === undefined ? [] : ['taskset', '--cpu-list', lane.cpus.join(',')]
+  return [...pinning, node, ...flags, ...job.args]
+}
+
+/** @param {string} file @returns {Outcome[]} */
+function readOutcomes(file) {
+  const lines = readFileSync(file, 'utf8').split('\n').slice(0, -1)
+  return lines.map((line) => JSON.parse(line))
+}
+
+/**
+ * `signal` stops the job, which then has only the outcomes from before the signal. With `isLive`, the output goes to the terminal instead
+ * of the result.
+ * @param {Job} job @param {Lane} lane @param {{ isLive?: boolean, signal?: AbortSignal }} options @returns {Promise<JobResult>}
+ */
+export async function runJob(job, lane, { isLive = false, signal }) {
   const started = performance.now()
   const directory = mkdtempSync(join(tmpdir(), 'odradek-job-'))
   const [outputFile, outcomesFile] = [join(directory, 'output'), join(directory, 'outcomes')]
   writeFileSync(outcomesFile, '')
-  const output = openSync(outputFile, 'a')
-  const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
-  const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
-  if (isLive) flags.push('--enable-source-maps')
-  const pinning = lane.cpus === undefined ? [] : ['taskset', '--cpu-list', lane.cpus.join(',')]
-  const [command, ...args] = [...pinning, job.node ?? process.execPath, ...flags, ...job.args]
+  const descriptor = openSync(outputFile, 'a')
+  const [command, ...args] = commandOf(job, lane, outcomesFile, isLive)
   const env = { ...process.env, ...job.env }
   const child = spawn(command, args, {
     cwd: root,
     env,
-    stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
+    stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', descriptor, descriptor],
   })
-  const limitMs = job.timeoutMs ?? (job.isBackground || env.ODRADEK_TIER === 'full' ? longTimeoutMs : timeoutMs)
-  const timers = [setTimeout(() => child.kill(), limitMs), setTimeout(() => child.kill('SIGKILL'), limitMs + killAfterMs)]
-  closeSync(output)
+  closeSync(descriptor)
   if (job.isBackground) setPriority(child.pid, constants.priority.PRIORITY_LOW)
+
+  const timers = []
+  const terminate = () => {
+    child.kill()
+    timers.push(setTimeout(() => child.kill('SIGKILL'), killAfterMs))
+  }
+  const limitMs = job.timeoutMs ?? (job.isBackground || env.ODRADEK_TIER === 'full' ? longTimeoutMs : timeoutMs)
+  timers.push(setTimeout(terminate, limitMs))
+  /** @type {Outcome[] | undefined} */
+  let outcomesBeforeStop
+  const stop = () => {
+    if (child.killed) return
+    outcomesBeforeStop = readOutcomes(outcomesFile)
+    terminate()
+  }
   const cleanUp = () => {
     child.kill()
     rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
   }
+  signal?.addEventListener('abort', stop)
+  if (signal?.aborted) stop()
   process.once('exit', cleanUp)
-  const [status, signal] = await once(child, 'exit')
+  const [status, exitSignal] = await once(child, 'exit')
   for (const timer of timers) clearTimeout(timer)
+  signal?.removeEventListener('abort', stop)
 
-  const ms = performance.now() - started
-  const cpuSeconds = takeChildCpuSeconds()
-  const cpu = cpuSeconds === undefined ? '' : `, ${cpuSeconds.toFixed(1)} s of CPU`
-  const printed = withSourcePositions(readFileSync(outputFile, 'utf8').replace(totalsOfProcess, ''))
-  process.stdout.write(`\n── ${job.name}: ${(ms / 1000).toFixed(1)} s${cpu}\n${printed}`)
-  const lines = readFileSync(outcomesFile, 'utf8').split('\n').slice(0, -1)
-  const outcomes = lines.map((line) => JSON.parse(line))
-  if (child.killed) outcomes.push({ name: 'the process timed out', file: job.name, result: 'failed' })
-  else if (status !== 0 && !outcomes.some((it) => it.result === 'failed' && !it.isSuite))
-    outcomes.push({ name: `the process exited with ${signal ?? status}`, file: job.name, result: 'failed' })
+  const wasStopped = outcomesBeforeStop !== undefined
+  const outcomes = outcomesBeforeStop ?? readOutcomes(outcomesFile)
+  if (!wasStopped) {
+    if (child.killed) outcomes.push({ name: 'the process timed out', file: job.name, result: 'failed' })
+    else if (status !== 0 && !outcomes.some((it) => it.result === 'failed' && !it.isSuite))
+      outcomes.push({ name: `the process exited with ${exitSignal ?? status}`, file: job.name, result: 'failed' })
+  }
+  const output = withSourcePositions(readFileSync(outputFile, 'utf8').replace(totalsOfProcess, ''))
   process.off('exit', cleanUp)
   cleanUp()
-  return { job, ms, outcomes }
+  return { job, ms: performance.now() - started, outcomes, output, wasStopped }
+}
+
+/** @param {JobResult} result */
+function printResult({ job, ms, output, wasStopped }) {
+  const cpuSeconds = takeChildCpuSeconds()
+  const cpu = cpuSeconds === undefined ? '' : `, ${cpuSeconds.toFixed(1)} s of CPU`
+  process.stdout.write(`\n── ${job.name}: ${wasStopped ? 'stopped after ' : ''}${(ms / 1000).toFixed(1)} s${cpu}\n${output}`)
 }
 
 /** @param {JobResult[]} results @param {Set<Job>} running @param {number} total */
@@ -139,13 +179,19 @@ function printProgress(results, running, total) {
   process.stdout.write(`Failures so far: ${failures.length}\n${failures.join('')}`)
 }
 
-/** Background jobs have their own queue, and take idle time on any core. @param {Job[]} jobs @param {Lane[]} lanes @returns {Promise<JobResult[]>} */
-export async function runJobs(jobs, lanes) {
+/**
+ * Background jobs have their own queue, and take idle time on any core. `signal` stops the running jobs, and the waiting ones have no result.
+ * @param {Job[]} jobs @param {Lane[]} lanes @param {AbortSignal} [signal] @returns {Promise<JobResult[]>}
+ */
+export async function runJobs(jobs, lanes, signal) {
   const isLive = jobs.length === 1
   const [results, running] = [[], new Set()]
   const run = async (job, lane) => {
+    if (signal?.aborted) return
     running.add(job)
-    results.push(await runJob(job, job.isBackground || isLive ? {} : lane, isLive))
+    const result = await runJob(job, job.isBackground || isLive ? {} : lane, { isLive, signal })
+    printResult(result)
+    results.push(result)
     running.delete(job)
   }
   // The build's CPU time belongs to no job.

@@ -71,16 +71,25 @@ export function lanesOf({ cores, memoryBytes, cpus }) {
 const takesAllLanes = (job, lanes) => job.load === 1 && !job.isBackground && lanes[0].cpus === undefined
 
 /**
- * Starts each job as soon as its load fits into a lane. Large and long jobs go first, so that small ones fill the gaps at the end.
+ * Large and long jobs go first, so that small ones fill the gaps at the end.
  * @template T @param {Job[]} jobs @param {Lane[]} lanes @param {(job: Job, lane: Lane) => Promise<T>} run @returns {Promise<T[]>}
  */
-export async function runQueue(jobs, lanes, run) {
+export function runQueue(jobs, lanes, run) {
+  const ordered = jobs.toSorted((a, b) => b.load - a.load || b.seconds - a.seconds)
+  return runInOrder(ordered, lanes, run)
+}
+
+/**
+ * Starts each job as soon as its load fits into a lane. It takes the next job from `jobs` when the previous one has started.
+ * @template T @param {Iterable<Job>} jobs @param {Lane[]} lanes @param {(job: Job, lane: Lane) => Promise<T>} run @returns {Promise<T[]>}
+ */
+export async function runInOrder(jobs, lanes, run) {
   /** @type {Map<Job, { taken: Lane[], result: Promise<T> }>} */
   const running = new Map()
   const loadOf = (lane) => [...running].reduce((sum, [job, { taken }]) => sum + (taken.includes(lane) ? job.load : 0), 0)
   const lanesFor = (job) => (takesAllLanes(job, lanes) ? lanes : lanes.toSorted((a, b) => loadOf(a) - loadOf(b)).slice(0, 1))
   const results = []
-  for (const job of jobs.toSorted((a, b) => b.load - a.load || b.seconds - a.seconds)) {
+  for (const job of jobs) {
     while (lanesFor(job).some((lane) => loadOf(lane) + job.load > 1)) await Promise.race([...running.values()].map((it) => it.result))
     const taken = lanesFor(job)
     const result = run(job, taken[0]).finally(() => running.delete(job))

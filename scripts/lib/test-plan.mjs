@@ -6,15 +6,6 @@ import { compiledPath, tiers } from './test-tiers.mjs'
 const batchScript = 'scripts/lib/test-batch.mjs'
 /** A batch of this length takes no more files. A longer one could be left at the end of a run, on one core. */
 const fullBatchSeconds = 400
-/** Simulations run much code a few times each, so rarer collections and later optimization save CPU time. Node 20 lacks some flags. */
-const simulationFlags = [
-  '--min-semi-space-size=32',
-  '--initial-old-space-size=512',
-  '--single-threaded-gc',
-  '--no-flush-bytecode',
-  '--invocation-count-for-maglev=1000',
-  '--invocation-count-for-turbofan=30000',
-]
 
 /** @param {Job} job */
 export const isBatch = (job) => job.args[0] === batchScript
@@ -25,7 +16,6 @@ export function jobsFor(files, newestNode) {
   const tagOf = (file) => file.node ?? (file.needs.includes('only-cpu') ? 'newest' : undefined)
   const onOwnNode = groupIntoJobs(files.filter((file) => tagOf(file) !== 'newest'))
   const onNewestNode = groupIntoJobs(files.filter((file) => tagOf(file) !== undefined))
-  for (const job of onNewestNode) if (job.isBackground && isBatch(job)) job.nodeFlags = simulationFlags
   return [...onOwnNode, ...onNewestNode.map((job) => ({ ...job, name: `${job.name} on the newest Node`, node: newestNode }))]
 }
 
@@ -46,6 +36,7 @@ function groupIntoJobs(files) {
       load: runsAlone ? 1 : needs.includes('little-cpu') ? 1 / 3 : 1 / 2,
       seconds: 0,
       isBackground,
+      isSimulation: isBackground,
     }
     job.args.push(compiledPath(path))
     job.seconds += seconds

@@ -1,6 +1,6 @@
 // Runs a mutant's detectors in child processes until one kills the mutant or all seeds are used.
-import { execFile, fork } from 'node:child_process'
 import { join } from 'node:path'
+import { SimulationProcess } from '../../../scripts/lib/simulation-process.mjs'
 import { bundle, bundleTest, root } from './bundle.mjs'
 
 const seedMsMax = 120_000
@@ -12,10 +12,11 @@ const hangFactor = 5
  * @typedef {{ outcome: 'killed' | 'survived' | 'stale' | 'broken' | 'inconclusive', found: object | null, why: string, wallMs: number }}
  * Result
  * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too, or is too slow to prove a hang.
+ * @typedef {{ signal?: AbortSignal, isLowPriority?: boolean }} Options after `signal`, the result means nothing
  */
 
-/** @returns {Promise<Result>} */
-export async function runMutant(mutant, clean) {
+/** @param {Options} options @returns {Promise<Result>} */
+export async function runMutant(mutant, clean, options = {}) {
   let program = ''
   try {
     program = await bundle(mutant)
@@ -24,21 +25,21 @@ export async function runMutant(mutant, clean) {
     return { outcome: isStale ? 'stale' : 'broken', found: null, why: String(error).split('\n')[0], wallMs: 0 }
   }
   const simulations = mutant.detectors.filter(({ test }) => test === undefined)
-  const result = simulations.length === 0 ? survivedSoFar : await bySimulations(program, clean, simulations)
-  return result.outcome === 'survived' ? byTests(mutant, result) : result
+  const result = simulations.length === 0 ? survivedSoFar : await bySimulations(program, clean, simulations, options)
+  return result.outcome === 'survived' ? byTests(mutant, result, options) : result
 }
 
 const survivedSoFar = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
 
 /** `program` and `clean` are the bundles of the mutated and the unmodified product. @returns {Promise<Result>} */
-export async function bySimulations(program, clean, detectors, limitMs = seedMsMax) {
-  const result = await run(program, clean, detectors, limitMs)
+export async function bySimulations(program, clean, detectors, { limitMs = seedMsMax, ...options } = {}) {
+  const result = await run(program, clean, detectors, { limitMs, ...options })
   const { died, hasTimedOut, last, tried, wallMs } = result
   if (died === undefined) return verdict(result)
   if (last === null) return { outcome: hasTimedOut ? 'inconclusive' : 'broken', found: null, why: died, wallMs }
   const { simulation, overrides, seed } = last
   const found = { simulation, overrides, seed, tried, rule: hasTimedOut ? 'hang' : 'crash', line: died }
-  const control = await run(clean, clean, [{ simulation, overrides, from: seed, seeds: 1 }], limitMs)
+  const control = await run(clean, clean, [{ simulation, overrides, from: seed, seeds: 1 }], { limitMs, ...options })
   const doubt = control.died ?? control.found?.line ?? (hasTimedOut ? slowness(control.wallMs, limitMs) : null)
   if (doubt !== null) return { outcome: 'inconclusive', found, why: `${simulation}, seed ${seed}: ${doubt}`, wallMs }
   return { outcome: 'killed', found, why: '', wallMs }
@@ -51,14 +52,14 @@ export function slowness(cleanMs, limitMs) {
 }
 
 /** Runs the mutant's test files, after no simulation has killed it. */
-async function byTests(mutant, result) {
+async function byTests(mutant, result, options) {
   let { wallMs } = result
   for (const { test } of mutant.detectors) {
     if (test === undefined) continue
-    const { failure, hasTimedOut, testMs } = await runTest(await bundleTest(mutant, test))
+    const { failure, hasTimedOut, testMs } = await runTest(await bundleTest(mutant, test), options)
     wallMs += testMs
     if (failure === null) continue
-    const control = await runTest(await bundleTest(null, test))
+    const control = await runTest(await bundleTest(null, test), options)
     const doubt = control.failure ?? (hasTimedOut ? slowness(control.testMs, testMsMax) : null)
     const found = { simulation: test.replace(/\.test\.ts$/, ''), seed: 0, tried: 0, rule: failure, line: failure }
     if (doubt !== null) return { outcome: 'inconclusive', found, why: `${test}: ${doubt}`, wallMs }
@@ -68,51 +69,36 @@ async function byTests(mutant, result) {
 }
 
 /** `failure` is the name of the first test that fails, or null. */
-function runTest(program) {
-  return new Promise((resolve) => {
-    const started = performance.now()
-    const options = { cwd: root, timeout: testMsMax, maxBuffer: 64 * 1024 * 1024, killSignal: 'SIGKILL' }
-    execFile(process.execPath, ['--test-reporter=tap', program], options, (error, stdout) => {
-      const failedTest = /^ *not ok \d+ - (.*)$/m.exec(stdout)?.[1]
-      const hasTimedOut = error?.signal === 'SIGKILL' && failedTest === undefined
-      const failure = error === null ? null : (failedTest ?? (hasTimedOut ? 'the tests time out' : 'the tests crash'))
-      resolve({ failure, hasTimedOut, testMs: performance.now() - started })
-    })
-  })
+async function runTest(program, options) {
+  const tests = new SimulationProcess(['--test-reporter=tap', program], { limitMs: testMsMax, ...options })
+  let output = ''
+  tests.child.stdout.on('data', (text) => (output += text))
+  const status = await tests.ended
+  const failedTest = /^ *not ok \d+ - (.*)$/m.exec(output)?.[1]
+  const hasTimedOut = tests.hasTimedOut && failedTest === undefined
+  const failure = status === 0 ? null : (failedTest ?? (hasTimedOut ? 'the tests time out' : 'the tests crash'))
+  return { failure, hasTimedOut, testMs: tests.elapsedMs() }
 }
 
-function run(program, clean, detectors, limitMs) {
-  return new Promise((resolve) => {
-    const started = performance.now()
-    const child = fork(join(root, 'test', 'system', 'sabotage', 'worker.mjs'), [program, clean, JSON.stringify(detectors)], {
-      cwd: root,
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      execArgv: ['--disable-proto=throw'],
-    })
-    let last = null
-    let tried = 0
-    let done = null
-    let output = ''
-    let watch = setTimeout(() => child.kill('SIGKILL'), limitMs)
-    child.stderr.setEncoding('utf8').on('data', (text) => (output = (output + text).slice(-4000)))
-    child.on('message', (message) => {
-      clearTimeout(watch)
-      watch = setTimeout(() => child.kill('SIGKILL'), limitMs)
-      if (message.type === 'done') done = message
-      else {
-        last = message
-        tried += 1
-      }
-    })
-    child.on('exit', (code, signal) => {
-      clearTimeout(watch)
-      const wallMs = performance.now() - started
-      if (done !== null) return resolve(done)
-      const hasTimedOut = signal === 'SIGKILL'
-      const crash = output.split('\n').find((it) => it.includes('Error')) ?? `${signal ?? code}: ${output}`
-      resolve({ died: hasTimedOut ? `a seed takes longer than ${limitMs / 1000} s` : crash, hasTimedOut, last, tried, wallMs })
-    })
+async function run(program, clean, detectors, options) {
+  const script = join(root, 'test', 'system', 'sabotage', 'worker.mjs')
+  const worker = new SimulationProcess(['--disable-proto=throw', script, program, clean, JSON.stringify(detectors)], options)
+  let last = null
+  let tried = 0
+  let done = null
+  worker.child.on('message', (message) => {
+    if (message.type === 'done') done = message
+    else {
+      last = message
+      tried += 1
+    }
   })
+  const status = await worker.ended
+  const wallMs = worker.elapsedMs()
+  if (done !== null) return { ...done, wallMs }
+  const { hasTimedOut, errorOutput } = worker
+  const crash = errorOutput.split('\n').find((it) => it.includes('Error')) ?? `${status}: ${errorOutput}`
+  return { died: hasTimedOut ? `a seed takes longer than ${options.limitMs / 1000} s` : crash, hasTimedOut, last, tried, wallMs }
 }
 
 function verdict({ found, wallMs, alsoClean }) {

@@ -47,7 +47,7 @@ test('a crash or a time-out kills a mutant only if the unmodified product passes
   const pathOf = (name) => join(directory, `${name}.mjs`)
   for (const [name, body] of Object.entries(bodies)) writeFileSync(pathOf(name), `export const detect = () => ${body}`)
   const outcomeOf = async (mutated, clean, limitMs) =>
-    (await bySimulations(pathOf(mutated), pathOf(clean), [{ simulation: 'any', seeds: 1 }], limitMs)).outcome
+    (await bySimulations(pathOf(mutated), pathOf(clean), [{ simulation: 'any', seeds: 1 }], { limitMs })).outcome
   assert.equal(await outcomeOf('crashes', 'passes'), 'killed')
   assert.equal(await outcomeOf('crashes', 'crashes'), 'inconclusive')
   assert.equal(await outcomeOf('slow', 'slow', 1_000), 'inconclusive')

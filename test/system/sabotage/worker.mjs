@@ -27,10 +27,8 @@ process.on('unhandledRejection', (error) => (uncaught ??= error))
 // Exit when the parent is gone.
 process.on('disconnect', () => process.exit(0))
 
-const started = performance.now()
 const found = await first(await load(mutated))
-const wallMs = performance.now() - started
 // The unmodified product must pass the same seed. Otherwise the failure is not caused by the mutant.
 const alsoClean = found === null ? null : await (await load(clean))(found.simulation, found.seed, found.overrides)
-process.send({ type: 'done', found, wallMs, alsoClean, uncaught: uncaught === null ? null : String(uncaught) })
+process.send({ type: 'done', found, alsoClean, uncaught: uncaught === null ? null : String(uncaught) })
 process.disconnect()
