@@ -2,6 +2,8 @@
 //   npm test                              types, unit tests, real clusters with the JavaScript clients; needs only Node
 //   npm run test:integration              npm run check, simulations, other clients, Apache Kafka, ZooKeeper, and real faults
 //   npm run test:full                     more seeds, more variants, and all mutants
+//   npm run test:full -- --minutes 60     continues the long run: new seeds, mutants and the full tier's files, on a copy of HEAD;
+//                                         takes words, --commit COMMIT and --background; --minutes 0 only prints the coverage
 //   npm run test:changed                  npm run check, and the files nearest to your change; takes --base COMMIT and --minutes N
 //   npm test -- log raft                  the files of any tier whose path contains one of the words
 //   npm test -- --tier=quick src/log/     the same within one tier, if that tier has such files
@@ -13,56 +15,41 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { missingTool } from '../test/rig/peers.mjs'
 import { changedFiles } from './lib/changed-files.mjs'
 import { compile } from './lib/compile.mjs'
 import { readModules, usersByPath } from './lib/file-references.mjs'
+import { launchLongRun } from './lib/long-run/launch.mjs'
 import { root } from './lib/paths.mjs'
-import { buildArchive } from './lib/release-archive.mjs'
+import { shareArchive } from './lib/release-archive.mjs'
+import { newestNode as findNewestNode } from './lib/simulation-node.mjs'
 import { areas } from './lib/test-areas.mjs'
 import { runJobs } from './lib/test-jobs.mjs'
 import { estimateSeconds, lanesOf, thisMachine } from './lib/test-lanes.mjs'
+import { parseTestOptions } from './lib/test-options.mjs'
 import { checkJob, isBatch, jobsAsInCi, jobsFor, shardsOf, zooKeeperJobsFor } from './lib/test-plan.mjs'
 import { describeRest, describeSelected, selectTests } from './lib/test-selection.mjs'
 import { sourcePath, testFiles, tiers } from './lib/test-tiers.mjs'
 import { prepare } from './prepare.mjs'
 
-/** Leaves room below ten minutes for the build, and for errors of the estimate. */
-const defaultMinutes = 8
-
-function parseCommandLine() {
+/** Exits with 64 if `action` throws. @template T @param {() => T} action */
+function orUsageError(action) {
   try {
-    const [text, flag] = [{ type: 'string' }, { type: 'boolean' }]
-    const options = { tier: text, name: text, shard: text, cores: text, list: flag, changed: flag, base: text, minutes: text }
-    const { values, positionals } = parseArgs({ options, allowPositionals: true })
-    if (!Object.hasOwn(tiers, values.tier ?? 'quick'))
-      throw new Error(`Unknown tier ${String(values.tier)}. The tiers are ${Object.keys(tiers).join(', ')}.`)
-    const [, index, count] = (/^(\d+)\/(\d{1,3})$/.exec(values.shard ?? '1/1') ?? []).map(Number)
-    if (!(index >= 1 && index <= count)) throw new Error('--shard takes I/N with 1 ≤ I ≤ N < 1000, such as 2/4.')
-    const namePattern = values.name === undefined ? undefined : new RegExp(values.name, 'i')
-    const [coresMax, minutes] = [Number(values.cores ?? Infinity), Number(values.minutes ?? defaultMinutes)]
-    if (!(coresMax >= 1)) throw new Error('--cores takes a number of at least 1.')
-    if (!(minutes > 0)) throw new Error('--minutes takes a positive number, or Infinity.')
-    if (!values.changed && (values.base ?? values.minutes) !== undefined)
-      throw new Error('--base and --minutes belong to npm run test:changed.')
-    if (values.changed && (positionals[0] ?? values.tier ?? values.name ?? values.shard) !== undefined)
-      throw new Error('npm run test:changed selects the files itself. Use npm test for words, --tier, --name and --shard.')
-    const change = values.changed ? { ...changedFiles(root, values.base), minutes } : undefined
-    return { words: positionals, namedTier: values.tier, namePattern, shard: { index, count }, coresMax, change, listsOnly: values.list }
+    return action()
   } catch (error) {
     process.stderr.write(`${error.message}\n`)
     return process.exit(64)
   }
 }
 
-const { words, namedTier, namePattern, shard, coresMax, change, listsOnly } = parseCommandLine()
+const options = orUsageError(() => parseTestOptions(process.argv.slice(2)))
+const { mode, words, namedTier, namePattern, shard, coresMax, listsOnly, minutes } = options
 const tier = namedTier ?? 'quick'
-const isWholeTier = words.length === 0 && namePattern === undefined && change === undefined
+const isWholeTier = words.length === 0 && namePattern === undefined && mode !== 'change'
 const machine = thisMachine()
 const lanes = lanesOf({ ...machine, cores: Math.min(machine.cores, coresMax) })
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
-const newestNode = [process.execPath, ''].includes(process.env.ODRADEK_NEWEST_NODE) ? undefined : process.env.ODRADEK_NEWEST_NODE
+const newestNode = findNewestNode()
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 20
 
@@ -108,15 +95,6 @@ async function fetchPeers() {
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
 }
 
-/** Builds the release archive once for all the tests that install it. */
-function shareArchive() {
-  try {
-    process.env.ODRADEK_ARCHIVE ??= buildArchive(root, join(root, '.build', 'test-archive'))
-  } catch (error) {
-    process.stdout.write(`\nThe release archive could not be built. The tests that need it will try again. ${error.message}\n`)
-  }
-}
-
 /** Leaves out background jobs, whose durations are mostly time spent waiting for the CPU. */
 function slowestFiles(results) {
   const msByFile = new Map()
@@ -160,7 +138,7 @@ async function runTests(jobs) {
   if (isWholeTier && tier === 'quick') process.env.ODRADEK_NODE_ONLY = '1'
   else if (isWholeTier && skipsFail) {
     await fetchPeers()
-    shareArchive()
+    shareArchive(root)
   }
 
   const onLanes = lanes.length > 1 && jobs.length > 1 ? `, on ${lanes.length} lanes` : ''
@@ -192,7 +170,8 @@ async function testSelection() {
   for (const file of files) if (selected.has(file.path)) console.log(`${file.path} (${file.tiers.join(', ')})`)
 }
 
-async function testChange({ base, commit, paths, minutes }) {
+async function testChange() {
+  const { base, commit, paths } = orUsageError(() => changedFiles(root, options.base))
   console.log(`Changed files since ${commit.slice(0, 8)}, the merge base with ${base}: ${paths.length}`)
   if (paths.length === 0) return console.log('Nothing to test. To test the last commit, add --base HEAD~1.')
   const jobsOf = (files) => [checkJob(newestNode), ...jobsAsInCi(files, newestNode)]
@@ -208,4 +187,10 @@ async function testChange({ base, commit, paths, minutes }) {
   console.log(`\n${rest}`)
 }
 
-await (change === undefined ? testSelection() : testChange(change))
+async function startLongRun() {
+  const { revision, isBackground } = options
+  process.exitCode = await orUsageError(() => launchLongRun({ minutes, revision, words, isBackground, coresMax }))
+}
+
+const commands = { selection: testSelection, change: testChange, longRun: startLongRun }
+await commands[mode]()

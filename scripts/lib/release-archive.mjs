@@ -79,3 +79,12 @@ export function buildArchive(checkout, output) {
     rmSync(staging, { recursive: true, force: true })
   }
 }
+
+/** Builds the archive once for all the tests that install it. @param {string} checkout */
+export function shareArchive(checkout) {
+  try {
+    process.env.ODRADEK_ARCHIVE ??= buildArchive(checkout, join(checkout, '.build', 'test-archive'))
+  } catch (error) {
+    process.stdout.write(`\nThe release archive could not be built. The tests that need it will try again. ${error.message}\n`)
+  }
+}

@@ -13,7 +13,10 @@ import { connect } from '../rig/wire.mjs'
 import { sequence, Side } from './log-steps.mjs'
 
 const { values } = parseArgs({
-  options: { seeds: { type: 'string', default: process.env.ODRADEK_SEQUENCES ?? '6' }, from: { type: 'string', default: '1' } },
+  options: {
+    seeds: { type: 'string', default: process.env.ODRADEK_SEQUENCES ?? '6' },
+    from: { type: 'string', default: process.env.ODRADEK_PROPERTY_SEED ?? '1' },
+  },
   strict: false,
 })
 const from = Number(values.from)

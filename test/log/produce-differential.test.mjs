@@ -12,7 +12,10 @@ import { generate, plainRequest } from './produce-requests.mjs'
 import { ProduceTarget } from './produce-target.mjs'
 
 const { values } = parseArgs({
-  options: { seeds: { type: 'string', default: runsAllVariants ? '24' : '8' }, from: { type: 'string', default: '1' } },
+  options: {
+    seeds: { type: 'string', default: runsAllVariants ? '24' : '8' },
+    from: { type: 'string', default: process.env.ODRADEK_PROPERTY_SEED ?? '1' },
+  },
   strict: false,
 })
 const seeds = Array.from({ length: Number(values.seeds) }, (_, i) => Number(values.from) + i)

@@ -47,7 +47,7 @@ test('scenarios have unique names and use only known faults', () => {
 })
 
 describe('real faults', { skip: underTest === 'kafka' && 'the time limits do not apply to Kafka' }, () => {
-  const campaign = new Campaign({ seed: 1, patience })
+  const campaign = new Campaign({ seed: Number(process.env.ODRADEK_PROPERTY_SEED ?? 1), patience })
   after(() => campaign.end())
   const list = pickScenarios()
   /** Stock clients take part in scenarios that use network namespaces. */

@@ -1,0 +1,82 @@
+// Runs one check of the long run, and reports its findings.
+import { randomInt } from 'node:crypto'
+import { missingTool } from '../../../test/rig/peers.mjs'
+import { bundle } from '../../../test/system/sabotage/bundle.mjs'
+import { runMutant } from '../../../test/system/sabotage/run-mutant.mjs'
+import { sliceMs } from '../../../dist/sim/long-run/schedule.js'
+import { dist } from '../paths.mjs'
+import { commandFor, runSeeds } from '../sim-seeds.mjs'
+import { runJob } from '../test-jobs.mjs'
+
+/**
+ * @typedef {import('./checks.mjs').Check} Check
+ * @typedef {Pick<import('../../../src/sim/long-run/results.ts').Result, 'outcome' | 'ms' | 'seeds' | 'reason' | 'command'>} Verdict
+ * @typedef {Verdict & { output?: string }} Finding `output` explains a failure, and is printed but not stored
+ * @typedef {{ lane: import('../test-lanes.mjs').Lane, signal: AbortSignal }} Context
+ */
+
+/** Above the seeds that tests run. Ranges that start at random hardly ever overlap, so runs on several machines need not agree on them. */
+const newSeed = () => randomInt(1_000_000, 2_000_000_000)
+const quoted = (text) => `'${text.replaceAll("'", "'\\''")}'`
+
+/** Runs new seeds for one slice, or until one fails. @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
+async function runSlice({ simulation }, { signal }) {
+  const passed = { outcome: 'passed', ms: 0, seeds: { from: newSeed(), count: 0 } }
+  const failures = []
+  const take = () => (passed.ms < sliceMs && failures.length === 0 ? passed.seeds.from + passed.seeds.count : null)
+  const onResult = ({ seed, cpuMs, failure }) => {
+    if (failure === null) {
+      passed.ms += cpuMs
+      passed.seeds.count += 1
+      return
+    }
+    const reason = `seed ${seed}: ${failure.rule}`
+    failures.push({ outcome: 'failed', ms: cpuMs, reason, command: commandFor(simulation, seed), output: failure.description })
+  }
+  await runSeeds({ dist, ...simulation }, take, onResult, { signal, isLowPriority: true })
+  return passed.seeds.count === 0 ? failures : [passed, ...failures]
+}
+
+/** @type {Promise<string> | undefined} */
+let cleanBundle
+
+/** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
+async function runMutantCheck({ mutant }, { signal }) {
+  cleanBundle ??= bundle(null)
+  const { outcome, why, wallMs: ms } = await runMutant(mutant, await cleanBundle, { signal, isLowPriority: true })
+  if (signal.aborted) return [{ outcome: 'stopped', ms }]
+  if (outcome === 'killed') return [{ outcome: 'passed', ms }]
+  const command = `npm run sabotage -- --only ${quoted(mutant.name)}`
+  return [{ outcome: outcome === 'inconclusive' ? 'skipped' : 'failed', ms, reason: `${outcome}: ${why}`, command }]
+}
+
+/** @param {import('../test-jobs.mjs').JobResult[]} results @param {string} command @returns {Finding} */
+export function findingOfJobs(results, command) {
+  const ms = results.reduce((sum, it) => sum + it.ms, 0)
+  const outcomes = results.flatMap((it) => it.outcomes)
+  const [failed, skipped, passed] = ['failed', 'skipped', 'passed'].map((result) => outcomes.find((it) => it.result === result))
+  if (failed !== undefined) {
+    const reason = failed.cause === undefined ? failed.name : `${failed.name}: ${failed.cause}`
+    return { outcome: 'failed', ms, reason, command, output: results.map((it) => it.output).join('') }
+  }
+  if (results.some((it) => it.wasStopped)) return { outcome: 'stopped', ms }
+  if (skipped !== undefined || passed === undefined) return { outcome: 'skipped', ms, reason: skipped?.name ?? 'no test ran' }
+  return { outcome: 'passed', ms }
+}
+
+/** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
+async function runFile({ file, jobs }, { lane, signal }) {
+  const isOverZooKeeper = jobs[0].env.ODRADEK_QUORUM === 'zookeeper'
+  const missing = isOverZooKeeper ? missingTool('zookeeper') : undefined
+  if (missing !== undefined) return [{ outcome: 'skipped', ms: 0, reason: missing }]
+
+  const seed = newSeed()
+  const results = []
+  for (const job of jobs) results.push(await runJob({ ...job, env: { ...job.env, ODRADEK_PROPERTY_SEED: `${seed}` } }, lane, { signal }))
+  return [findingOfJobs(results, `ODRADEK_PROPERTY_SEED=${seed} npm run test:full -- ${file.path}`)]
+}
+
+const runners = { seeds: runSlice, mutant: runMutantCheck, file: runFile }
+
+/** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
+export const runCheck = (check, context) => runners[check.kind](check, context)

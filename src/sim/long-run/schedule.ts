@@ -1,0 +1,53 @@
+// Chooses the next check of a long run: the one that has had the least of its share. All mutants have one share, and so have all test files.
+// Promise: wherever a run is interrupted, no workload is far behind the others, and repeated runs reach every check that fits into them.
+import type { Millis } from '../../base/units.ts'
+import type { Check, CheckCoverage, Kind } from './coverage.ts'
+
+/** The CPU time that a workload gets at once. Loading and optimizing the broker takes several seconds of it. */
+export const sliceMs: Millis = 60_000
+/** Further failures of a workload probably have the same cause. */
+const openFailuresMax = 3
+
+export interface RunState {
+  /** The names of the checks that are running or about to. A workload can occur several times. */
+  readonly running: readonly string[]
+  /** The mutants and files that this run has started. Another attempt would be skipped for the same reason. */
+  readonly attempted: ReadonlySet<string>
+  readonly remainingMs: Millis
+}
+
+/** The time that a mutant or test file is expected to need. A workload can stop after any seed. */
+export function expectedMs({ check, results }: CheckCoverage): Millis {
+  if (check.kind === 'seeds') return 0
+  const lastPassAt = results.findLastIndex((it) => it.outcome === 'passed')
+  const stoppedSince = results.slice(lastPassAt + 1).filter((it) => it.outcome === 'stopped')
+  return Math.max(results[lastPassAt]?.ms ?? check.estimateMs, ...stoppedSince.map((it) => it.ms))
+}
+
+/** A check that has failed is never repeated, because a pass would not disprove the failure. Workloads continue beyond their minimum. */
+export function isDue(coverage: CheckCoverage, { attempted, remainingMs }: RunState): boolean {
+  const { check, share, openFailures } = coverage
+  if (check.kind === 'seeds') return openFailures.length < openFailuresMax
+  return share < 1 && openFailures.length === 0 && !attempted.has(check.name) && expectedMs(coverage) < remainingMs
+}
+
+function shareOfKind(kind: Kind, coverage: readonly CheckCoverage[], { attempted }: RunState): number {
+  const members = coverage.filter((it) => it.check.kind === kind)
+  const served = members.filter((it) => it.share >= 1 || it.openFailures.length > 0 || attempted.has(it.check.name))
+  return served.length / members.length
+}
+
+/** Null if no check is due. Among equal shares, the check that has waited longest goes first, whichever commit it last ran on. */
+export function nextCheck(coverage: readonly CheckCoverage[], state: RunState): Check | null {
+  const sharesOfKinds = { mutant: shareOfKind('mutant', coverage, state), file: shareOfKind('file', coverage, state) }
+  const candidates = coverage
+    .filter((it) => isDue(it, state))
+    .map(({ check, share, results }) => {
+      const lastRunAtMs = results.at(-1)?.atMs ?? 0
+      if (check.kind !== 'seeds') return { check, share: sharesOfKinds[check.kind], lastRunAtMs }
+      const runningMs = sliceMs * state.running.filter((name) => name === check.name).length
+      return { check, share: share + runningMs / check.minimumMs, lastRunAtMs }
+    })
+  candidates.sort((a, b) => (a.share === b.share ? a.lastRunAtMs - b.lastRunAtMs : a.share - b.share))
+  return candidates[0]?.check ?? null
+}
