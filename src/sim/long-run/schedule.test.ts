@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Check, coverageOf } from './coverage.ts'
+import { file, historyWith, minuteMs, mutant, resultOf, workload } from './fixture.test.ts'
+import type { Result } from './results.ts'
+import { nextCheck, type RunState, sliceMs } from './schedule.ts'
+
+function next(checks: readonly Check[], results: readonly Result[], state: Partial<RunState> = {}, ...fixedIds: string[]) {
+  const coverage = coverageOf(checks, results, historyWith(...fixedIds))
+  return nextCheck(coverage, { running: [], attempted: new Set(), remainingMs: 60 * minuteMs, ...state })
+}
+
+test('runs that are interrupted after each check keep all shares level, and reach every minimum without a repeat', () => {
+  const mutants = Array.from({ length: 20 }, (_, at) => mutant(`mutant ${at}`))
+  const files = Array.from({ length: 10 }, (_, at) => file(`file ${at}`))
+  const checks = [workload('long', 40), workload('short', 10), ...mutants, ...files]
+  const minimums = { long: 40, short: 10, mutant: 20, file: 10 }
+  const results: Result[] = []
+  for (let step = 0; step < 80; step += 1) {
+    results.push(resultOf(next(checks, results) ?? assert.fail('no check is due'), { atMs: step + 1, ms: sliceMs }))
+    const shares = Object.entries(minimums).map(([name, minimum]) => results.filter((it) => it.check.startsWith(name)).length / minimum)
+    assert.ok(Math.max(...shares) - Math.min(...shares) < 0.11, `after step ${step}: ${shares.join(', ')}`)
+  }
+  assert.ok(coverageOf(checks, results, historyWith()).every((it) => it.share === 1))
+  assert.equal(next(checks, results)?.kind, 'seeds')
+  assert.equal(next([...mutants, ...files], results), null)
+})
+
+test('short runs on ever new commits reach the checks that earlier ones left out', () => {
+  const checks = [mutant('a'), mutant('b'), mutant('c')]
+  const results: Result[] = []
+  for (let night = 1; night <= 4; night += 1)
+    results.push(resultOf(next(checks, results) ?? assert.fail('no check is due'), { atMs: night, tree: 'Infinity' }))
+  assert.equal(results.map((it) => it.check).join(''), 'abca')
+})
+
+test('running checks count towards the shares', () => {
+  assert.equal(next([workload('a'), workload('b')], [], { running: ['a'] })?.name, 'b')
+  assert.equal(next([mutant('a'), mutant('b'), workload('c')], [], { attempted: new Set(['a']) })?.name, 'c')
+})
+
+test('a failed file runs again only after its fix, and a skipped one in the next run', () => {
+  const failed = [resultOf(file('a'), { id: 'aaaaaaaa', outcome: 'failed' })]
+  assert.equal(next([file('a')], failed), null)
+  assert.equal(next([file('a')], failed, {}, 'aaaaaaaa')?.name, 'a')
+
+  const skipped = [resultOf(file('a'), { outcome: 'skipped' })]
+  assert.equal(next([file('a')], skipped, { attempted: new Set(['a']) }), null)
+  assert.equal(next([file('a')], skipped)?.name, 'a')
+})
+
+test('a workload stops after three open failures', () => {
+  const failure = resultOf(workload('a'), { outcome: 'failed' })
+  assert.equal(next([workload('a')], [failure, failure])?.name, 'a')
+  assert.equal(next([workload('a')], [failure, failure, failure]), null)
+})
+
+test('a file starts only if more time remains than it is known to need', () => {
+  const check = file('a', 2 * minuteMs)
+  const startsWith = (minutes: number, ...results: Partial<Result>[]) => {
+    const stored = results.map((fields) => resultOf(check, { tree: 'Infinity', ...fields }))
+    return next([check], stored, { remainingMs: minutes * minuteMs }) !== null
+  }
+  const stopped = { outcome: 'stopped', ms: 20 * minuteMs } as const
+  assert.deepEqual([startsWith(1), startsWith(3)], [false, true])
+  assert.deepEqual([startsWith(20, stopped), startsWith(21, stopped)], [false, true])
+  assert.deepEqual([startsWith(4, stopped, { ms: 5 * minuteMs }), startsWith(6, stopped, { ms: 5 * minuteMs })], [false, true])
+})
