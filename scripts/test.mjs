@@ -1,6 +1,7 @@
 // Runs one tier of the tests. Each file declares its tier in its first lines; see test/README.md.
 //   npm test                              types, unit tests, real clusters with the JavaScript clients; needs only Node
-//   npm run test:integration              npm run check, simulations, other clients, Apache Kafka, ZooKeeper, and real faults
+//   npm run test:integration              npm run check, simulations, other clients, Apache Kafka, ZooKeeper, and real faults;
+//                                         with --minutes N, it leaves out the least relevant files that do not fit, and names them
 //   npm run test:full                     more seeds, more variants, and all mutants
 //   npm run test:full -- --minutes 60     continues the long run: new seeds, mutants and the full tier's files, on a copy of HEAD;
 //                                         takes words, --commit COMMIT and --background; --minutes 0 only prints the coverage
@@ -24,7 +25,8 @@ import { root } from './lib/paths.mjs'
 import { shareArchive } from './lib/release-archive.mjs'
 import { newestNode as findNewestNode } from './lib/simulation-node.mjs'
 import { areas } from './lib/test-areas.mjs'
-import { runJobs } from './lib/test-jobs.mjs'
+import { alwaysRuns, asOptional, describeLeftOut, optionalFilesInOrder, readRecentChange } from './lib/test-budget.mjs'
+import { runJobs, runJobsWithin } from './lib/test-jobs.mjs'
 import { estimateSeconds, lanesOf, thisMachine } from './lib/test-lanes.mjs'
 import { parseTestOptions } from './lib/test-options.mjs'
 import { checkJob, isBatch, jobsAsInCi, jobsFor, shardsOf, zooKeeperJobsFor } from './lib/test-plan.mjs'
@@ -57,7 +59,7 @@ const slowestFilesListed = 20
 const outcomes = []
 
 /** @param {import('./lib/test-tiers.mjs').TestFile[]} files */
-function selectJobs(files) {
+function jobsInTier(files) {
   const staysInTier = words.length === 0 || (namedTier !== undefined && files.some((file) => file.tiers.includes(tier)))
   const isSelected = (name) => !staysInTier || name === tier
   const jobs = jobsFor(
@@ -71,6 +73,12 @@ function selectJobs(files) {
         newestNode,
       ),
     )
+  return jobs
+}
+
+/** @param {import('./lib/test-tiers.mjs').TestFile[]} files */
+function selectJobs(files) {
+  const jobs = jobsInTier(files)
   if (isWholeTier && tier === 'integration') jobs.push(checkJob(newestNode))
   return shardsOf(jobs, shard.count)[shard.index - 1]
 }
@@ -128,7 +136,8 @@ function summarize() {
   return passed.length > 0 && failed.length === 0 && !hasFatalSkips
 }
 
-async function runTests(jobs) {
+/** Builds the product, and sets the variables of the tier. */
+async function setUp(jobs) {
   // Unit tests that share a process need neither types nor bundles, which take most of the time after an edit.
   if (!isWholeTier && jobs.every(isBatch)) compile()
   else prepare()
@@ -140,25 +149,31 @@ async function runTests(jobs) {
     await fetchPeers()
     shareArchive(root)
   }
-
-  const onLanes = lanes.length > 1 && jobs.length > 1 ? `, on ${lanes.length} lanes` : ''
-  process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'}${onLanes} …\n`)
   // An exit stops the running jobs.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
-  const nodeFlags = namePattern === undefined ? [] : [`--test-name-pattern=${namePattern}`]
-  const results = await runJobs(
-    jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags: [...(job.nodeFlags ?? []), ...nodeFlags] })),
-    lanes,
-  )
+}
+
+/** @param {import('./lib/test-jobs.mjs').JobResult[]} results */
+function addResults(results) {
   for (const { job, outcomes: ofJob } of results) outcomes.push(...(isBatch(job) ? ofJob : ofJob.map((it) => ({ ...it, file: job.name }))))
   // The check reports only through its exit code.
   const check = results.find(({ job }) => job.name === checkJob().name)
   if (check?.outcomes.length === 0) outcomes.push({ name: check.job.name, file: check.job.args[0], result: 'passed' })
+  list('Slowest files', slowestFiles(results))
+}
+
+async function runTests(jobs) {
+  await setUp(jobs)
+  const onLanes = lanes.length > 1 && jobs.length > 1 ? `, on ${lanes.length} lanes` : ''
+  process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'}${onLanes} …\n`)
+  const nodeFlags = namePattern === undefined ? [] : [`--test-name-pattern=${namePattern}`]
+  const filtered = jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags }))
+  const results = await runJobs(filtered, lanes)
   if (isWholeTier && tier === 'full' && shard.index === 1) {
     const file = 'scripts/sabotage.mjs'
     outcomes.push({ name: 'all mutants are killed', file, result: succeeds(file) ? 'passed' : 'failed' })
   }
-  list('Slowest files', slowestFiles(results))
+  addResults(results)
   process.exitCode = summarize() ? 0 : 1
 }
 
@@ -170,13 +185,15 @@ async function testSelection() {
   for (const file of files) if (selected.has(file.path)) console.log(`${file.path} (${file.tiers.join(', ')})`)
 }
 
+const readProject = () => ({ files: testFiles(), users: usersByPath(readModules()), areas })
+
 async function testChange() {
   const { base, commit, paths } = orUsageError(() => changedFiles(root, options.base))
   console.log(`Changed files since ${commit.slice(0, 8)}, the merge base with ${base}: ${paths.length}`)
   if (paths.length === 0) return console.log('Nothing to test. To test the last commit, add --base HEAD~1.')
   const jobsOf = (files) => [checkJob(newestNode), ...jobsAsInCi(files, newestNode)]
   const durationOf = (jobs) => `about ${(estimateSeconds(jobs, lanes) / 60).toFixed(1)} minutes`
-  const project = { files: testFiles(), users: usersByPath(readModules()), areas }
+  const project = readProject()
   const selection = selectTests(paths, project, (files) => estimateSeconds(jobsOf(files), lanes) <= minutes * 60)
   const jobs = jobsOf(selection.selected.map((it) => it.file))
   const rest = describeRest(selection, (files) => durationOf(jobsAsInCi(files, newestNode))).join('\n')
@@ -187,10 +204,34 @@ async function testChange() {
   console.log(`\n${rest}`)
 }
 
+/** The minutes count from the start of this process. The files that always run may exceed them. */
+async function testWithinBudget() {
+  const project = readProject()
+  const required = selectJobs(project.files.filter(alwaysRuns))
+  const optional = optionalFilesInOrder(project, readRecentChange(root)).flatMap((file) => jobsInTier([file]).map(asOptional))
+  if (listsOnly) {
+    const namesOf = (jobs) => jobs.map((job) => job.name)
+    list('Always', namesOf(required))
+    return list('While time remains, in this order', namesOf(optional))
+  }
+  await setUp(required)
+  console.log(`Running the ${required.length} processes that always run …`)
+  const isRunnable = (job) => !maybeSkip(job)
+  const results = await runJobs(required.filter(isRunnable), lanes)
+
+  const remainingMs = minutes * 60_000 - performance.now()
+  console.log(`\n${Math.max(0, remainingMs / 60_000).toFixed(1)} minutes remain for ${optional.length} more processes.`)
+  results.push(...(await runJobsWithin(optional.filter(isRunnable), lanes, remainingMs)))
+  addResults(results)
+  const leftOut = describeLeftOut(optional, results)
+  list(`Not run, because the time ran out (${leftOut.length} of ${required.length + optional.length} processes)`, leftOut)
+  process.exitCode = summarize() ? 0 : 1
+}
+
 async function startLongRun() {
   const { revision, isBackground } = options
   process.exitCode = await orUsageError(() => launchLongRun({ minutes, revision, words, isBackground, coresMax }))
 }
 
-const commands = { selection: testSelection, change: testChange, longRun: startLongRun }
+const commands = { selection: testSelection, change: testChange, budget: testWithinBudget, longRun: startLongRun }
 await commands[mode]()

@@ -8,7 +8,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { root } from './paths.mjs'
 import { simulationFlagsFor } from './simulation-node.mjs'
-import { runQueue } from './test-lanes.mjs'
+import { runInOrder, runQueue } from './test-lanes.mjs'
 
 /**
  * @typedef {object} Job one Node process
@@ -180,25 +180,40 @@ function printProgress(results, running, total) {
 }
 
 /**
- * Background jobs have their own queue, and take idle time on any core. `signal` stops the running jobs, and the waiting ones have no result.
- * @param {Job[]} jobs @param {Lane[]} lanes @param {AbortSignal} [signal] @returns {Promise<JobResult[]>}
+ * Prints each result, and the progress. `schedule` decides which jobs run, and when.
+ * @param {Job[]} jobs @param {(run: (job: Job, lane: Lane, signal?: AbortSignal) => Promise<void>) => Promise<unknown>} schedule
+ * @returns {Promise<JobResult[]>}
  */
-export async function runJobs(jobs, lanes, signal) {
+async function runAndPrint(jobs, schedule) {
   const isLive = jobs.length === 1
   const [results, running] = [[], new Set()]
-  const run = async (job, lane) => {
-    if (signal?.aborted) return
+  // The build's CPU time belongs to no job.
+  takeChildCpuSeconds()
+  const progress = isLive ? undefined : setInterval(() => printProgress(results, running, jobs.length), progressEveryMs).unref()
+  await schedule(async (job, lane, signal) => {
     running.add(job)
     const result = await runJob(job, job.isBackground || isLive ? {} : lane, { isLive, signal })
     printResult(result)
     results.push(result)
     running.delete(job)
-  }
-  // The build's CPU time belongs to no job.
-  takeChildCpuSeconds()
-  const progress = isLive ? undefined : setInterval(() => printProgress(results, running, jobs.length), progressEveryMs).unref()
-  const queues = [jobs.filter((it) => !it.isBackground), jobs.filter((it) => it.isBackground)]
-  await Promise.all(queues.map((queue) => runQueue(queue, lanes, run)))
+  })
   clearInterval(progress)
   return results
+}
+
+/** Background jobs have their own queue, and take idle time on any core. @param {Job[]} jobs @param {Lane[]} lanes */
+export function runJobs(jobs, lanes) {
+  const queues = [jobs.filter((it) => !it.isBackground), jobs.filter((it) => it.isBackground)]
+  return runAndPrint(jobs, (run) => Promise.all(queues.map((queue) => runQueue(queue, lanes, run))))
+}
+
+/**
+ * Runs the jobs in their order, for at most `budgetMs`. A job whose estimate exceeds the remaining time does not start, and has no result.
+ * @param {Job[]} jobs @param {Lane[]} lanes @param {number} budgetMs
+ */
+export function runJobsWithin(jobs, lanes, budgetMs) {
+  const deadlineMs = performance.now() + budgetMs
+  const signal = AbortSignal.timeout(Math.max(0, Math.ceil(budgetMs)))
+  const fits = (job) => performance.now() + job.seconds * 1000 <= deadlineMs
+  return runAndPrint(jobs, (run) => runInOrder(jobs, lanes, async (job, lane) => (fits(job) ? run(job, lane, signal) : undefined)))
 }

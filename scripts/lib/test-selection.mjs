@@ -138,6 +138,12 @@ export function selectTests(paths, project, fits) {
   return { selected, postponed, unlinked: project.files.filter((file) => !nearest.has(file)), untested }
 }
 
+/** The files with more than a distant link to the paths, the nearest first. @param {string[]} paths @param {Project} project */
+export function nearFiles(paths, project) {
+  const { selected } = selectTests(paths, project, () => true)
+  return selected.filter((link) => link.rank < ranks.topDirectory).map((link) => link.file)
+}
+
 /** One line for each value of `keyOf`, with the number of its items. */
 function countsBy(items, keyOf) {
   const counts = new Map()

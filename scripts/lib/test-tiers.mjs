@@ -11,6 +11,7 @@ export const tiers = {
 }
 
 const knownNeeds = ['little-cpu', 'only-cpu', 'own-process', 'npm-registry']
+const knownGuards = ['lost records', 'stored data', 'upgrades']
 
 /**
  * @typedef {object} TestFile
@@ -20,6 +21,7 @@ const knownNeeds = ['little-cpu', 'only-cpu', 'own-process', 'npm-registry']
  * @property {string[]} needs
  * @property {'both' | 'newest'} [node] whether the file runs on the newest Node too, or only there
  * @property {boolean} runsAlone
+ * @property {string} [guards] the reason why a run with a time budget always includes the file
  * @property {number} seconds an estimate, for the order of the files and the size of shards
  */
 
@@ -32,7 +34,7 @@ export function parseTestFile(path, text) {
   const listOf = (value, known) => value.split(/, */).map((name) => oneOf(name, known))
 
   const [header] = /^(?:\/\/ @.*\r?\n)*/.exec(text)
-  if (/^\/\/ @(tier|zookeeper|node|needs|alone|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
+  if (/^\/\/ @(tier|zookeeper|node|needs|alone|always|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
   const file = { path, tiers: ['quick'], zooKeeperTiers: [], needs: [], runsAlone: false }
   for (const [, tag, value] of header.matchAll(/^\/\/ @(\S*) *(.*)/gm)) {
     if (tag === 'tier') file.tiers = listOf(value, Object.keys(tiers))
@@ -40,6 +42,7 @@ export function parseTestFile(path, text) {
     else if (tag === 'node') file.node = oneOf(value, ['both', 'newest'])
     else if (tag === 'needs') file.needs = listOf(value, knownNeeds)
     else if (tag === 'alone') file.runsAlone = value !== '' || refuse('@alone needs a reason')
+    else if (tag === 'always') file.guards = oneOf(value, knownGuards)
     else if (tag === 'seconds') file.seconds = Number(value) > 0 ? Number(value) : refuse('@seconds needs a positive number')
     else refuse(`@${tag} is not a tag`)
   }

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // Commands, routes and methods that destroy records report their count, and commands ask in a terminal.
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'

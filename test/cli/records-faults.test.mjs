@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 15
 // `produce` and `consume` under failovers, lost responses, slow readers and cancellation.
 import assert from 'node:assert/strict'

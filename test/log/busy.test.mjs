@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 35
 // Runs Kafka's dump-log on every file of a node that was killed after a busy workload: all codecs, offset commits, compaction, retention
 // and DeleteRecords. That test needs Java and Kafka's jars. A second test runs a node with more segments than file descriptors.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 35
 // Compacts the same log with Apache Kafka and with Odradek, and compares the records. Odradek's result must also pass Kafka's
 // DumpLogSegments. Odradek writes the partition (several codecs, idempotent producers, committed and aborted transactions), and the test

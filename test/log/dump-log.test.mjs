@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // Kafka's DumpLogSegments reads the segments, indexes, transaction indexes and producer snapshots that Odradek writes, after rolls and a truncation, both
 // cleanly closed and as a crash leaves them. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

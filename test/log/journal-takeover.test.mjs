@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always stored data
 // @seconds 25
 // Kafka and release 0.5.0 know no journal. They must refuse a directory that depends on one, and read every record after a replay or a
 // clean shutdown.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always stored data
 // @seconds 50
 // Kafka and Odradek alternate on the same data directories and server.properties, including the metadata log. Each must serve the other's
 // data and continue writing to it. One idempotent producer keeps running throughout. Needs Java and Kafka's jars.

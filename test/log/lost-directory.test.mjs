@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // One of a running node's two log directories disappears, as after a pulled disk or an unmount.
 import assert from 'node:assert/strict'
 import { existsSync, renameSync } from 'node:fs'

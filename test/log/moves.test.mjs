@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @alone keeps both cores busy
 // @seconds 20
 // Moves replicas between the log directories of a broker under verifying producers. If Java is installed, it also uses Kafka's tools.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 35
 // A few power cuts. power-cut.mjs runs longer campaigns.
 import assert from 'node:assert/strict'

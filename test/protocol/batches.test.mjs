@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // Kafka and Odradek must decode each other's record batches identically, for every codec and for the control batches of the metadata log.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'

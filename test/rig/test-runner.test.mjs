@@ -10,6 +10,7 @@ import { test } from 'node:test'
 import { changedFiles } from '../../scripts/lib/changed-files.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
 import { runJobs, withSourcePositions } from '../../scripts/lib/test-jobs.mjs'
+import { parseTestOptions } from '../../scripts/lib/test-options.mjs'
 import { jobsFor } from '../../scripts/lib/test-plan.mjs'
 import { parseTestFile } from '../../scripts/lib/test-tiers.mjs'
 import { runOrThrow } from './peers.mjs'
@@ -36,6 +37,7 @@ test('a wrong or misplaced tag is refused', () => {
     ['// @teir integration\n', /@teir is not a tag/],
     ['// @tier full\n', /CI must run every file/],
     ['// @node 26\n', /"26" is not one of both, newest/],
+    ['// @always important\n', /"important" is not one of lost records/],
     ['// @alone\n', /needs a reason/],
     ['// @seconds many\n', /positive number/],
     ['// A comment.\n// @tier integration\n', /first lines/],
@@ -59,6 +61,15 @@ test('tagged files and simulations run on the newest Node, if there is one', () 
 test('wrong options are refused', () => {
   for (const line of ['--shard 5/4', '--cores 0', '--base HEAD', '--changed raft', '--changed --minutes x', '--changed --base no-such-ref'])
     assert.equal(run('--list', ...line.split(' ')).status, 64, line)
+  for (const [line, problem] of [
+    ['--minutes 5', /--minutes belongs to/],
+    ['--tier=full --background', /does not take --background/],
+    ['--tier=full --minutes 5 --name vote', /does not take --name/],
+    ['--tier=full --minutes Infinity', /a number from 0 to/],
+    ['--tier=integration --minutes 5 --shard 1/2', /does not take --shard/],
+    ['--tier=integration --minutes 5 raft', /selects the files itself/],
+  ])
+    assert.throws(() => parseTestOptions(line.split(' ')), problem)
 })
 
 test('a change consists of the commits since the merge base, the working tree and untracked files', () => {

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone kafkajs must outlast each outage with its default retries
 // @seconds 35
 // The unmodified kafkajs producer after a leader change, with the guard and without it (decision 0114).

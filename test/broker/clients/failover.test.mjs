@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone limits an outage
 // @seconds 55
 // The short form of `npm run clients`: the clients that must survive, with one fault that moves coordinators and one that does not.

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // Held dead letters survive the death of their leader and the deletion of their source. Every listener has TLS, SASL and an authorizer.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone limits an outage
 // @seconds 30
 // Failover on real processes under a stock Java producer (acks=all). Whichever node is killed, paused or restarted, every acknowledged

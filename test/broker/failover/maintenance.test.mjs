@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone kafkajs must outlast each step with its default retries
 // @seconds 20
 // Maintenance with the CLI alone, while kafkajs produces. The tests are the steps of one scenario, and share a cluster.

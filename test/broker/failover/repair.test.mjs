@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @zookeeper full
 // @seconds 25
 // Automatic replica repair on real processes, under a stock Java producer.

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone limits an outage
 // @seconds 30
 // Stock clients at their default settings leave a broker that they can reach but its peers cannot. Skipped unless run as root.

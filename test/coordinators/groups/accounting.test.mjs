@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 50
 // A producer runs while members consume and commit. Other members join, leave, are killed and are paused beyond their session, and the
 // coordinator is killed. Every record must be delivered at least once and in order, no partition may have two owners at once, and no

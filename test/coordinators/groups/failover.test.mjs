@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone limits an outage
 // @seconds 35
 // Kills or pauses the coordinator while members commit continuously. Commits must resume quickly, members must keep their partitions, and

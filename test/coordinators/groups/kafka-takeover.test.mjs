@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 30
 // Kafka, with its default feature levels, runs live groups of all four types. Odradek takes over its data directory, and then Kafka does
 // again. No member joins a second time: the new coordinator must accept the id and epoch that it has. Needs Java and Kafka's jars.

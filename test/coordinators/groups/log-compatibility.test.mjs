@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 35
 // Copies a __consumer_offsets partition from Apache Kafka to Odradek and the other way round. The new coordinator must describe every group
 // as the old one did. Kafka's dump-log must also read our partition. Needs Java and Kafka's jars.

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 15
 // Compares the encoding of every record type and version of __consumer_offsets and __share_group_state with Kafka's generated classes and
 // serdes, in both directions. The records are random; set WIRE_SEED=n for another seed.

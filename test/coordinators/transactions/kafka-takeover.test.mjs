@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 35
 // Data directories with committed, aborted and open transactions move from Kafka to Odradek and back, at transaction.version 2. Kafka's
 // Java consumer reads them with read_committed. Producers send raw requests, so that their transactions stay open across restarts.

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // Kafka's DumpLogSegments, with its metadata decoder, reads the metadata log, indexes and snapshots that an Odradek controller writes.
 // Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

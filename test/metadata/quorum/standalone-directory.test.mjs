@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 25
 // Odradek and Apache Kafka take turns on a directory that was formatted with `--standalone`. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

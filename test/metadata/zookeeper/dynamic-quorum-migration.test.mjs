@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 15
 // `odradek migrate` takes a dynamic quorum to ZooKeeper, and refuses to create one. Needs ZooKeeper.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 100
 // Migrates an Apache Kafka 3.9 cluster in ZooKeeper mode to Odradek with KRaft, in the same log directories and under a running producer.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 35
 // Migrates a cluster from ZooKeeper mode to KRaft and back under a stock producer. No acknowledged record may be lost, and clients must see
 // the same state afterwards. An interrupted migration must leave the cluster usable in its old mode, and must succeed when repeated.

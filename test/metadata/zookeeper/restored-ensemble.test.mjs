@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 15
 // A real ZooKeeper server returns from a backup that is older than the brokers' logs.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // Kafka 3.9's own decoders (kafka.zk.ZkData) must read the znodes that Odradek writes at Kafka's paths, and find the intended values.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // Upgrades secured releases of the released chart on a real API server with RBAC. The test takes the place of the scheduler and the kubelets.
 import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // The Secrets that the chart of release 0.5.0 rendered, on a real API server that enforces the Job's Role.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'

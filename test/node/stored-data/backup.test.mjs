@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // This build lists, verifies, prunes and restores a location of each backup format.
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'

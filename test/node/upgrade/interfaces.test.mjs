@@ -1,4 +1,5 @@
 // @tier integration
+// @always upgrades
 // The names that users of the last release can depend on still exist.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 25

@@ -1,4 +1,5 @@
 // @tier integration
+// @always upgrades
 // @seconds 1
 // A new key or feature level fails these tests until `releasedSupport` says that the released builds lack it.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 15
 // Tiered topics, schemas, queues, deleted keys and security settings in a backup, and a backup of Kafka.
 import assert from 'node:assert/strict'

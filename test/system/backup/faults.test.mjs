@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @needs little-cpu
 // @seconds 35
 // Killed commands and damaged objects. Each test continues from the one before.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @alone keeps both cores busy
 // @seconds 45
 // Backups of a cluster whose brokers are killed while Java and kafkajs run transactions, and restores on clusters of other sizes.

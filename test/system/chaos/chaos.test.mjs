@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @alone keeps both cores busy
 // @seconds 40
 // Runs a few chaos scenarios; `npm run chaos` runs all of them. No acknowledged record may be lost, duplicated or reordered, committed

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @needs little-cpu
 // @seconds 15
 // Every stock client reads a compacted topic to its end: from several start offsets, with its default fetch size and with the smallest.

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // A running librdkafka consumer reads a recreated topic from its first record. With Kafka it stalls, or skips records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

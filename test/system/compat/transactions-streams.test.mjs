@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @zookeeper full
 // @needs little-cpu
 // @seconds 40

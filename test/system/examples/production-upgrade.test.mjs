@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // @needs npm-registry
 // @seconds 80
 // Follows docs/operations/upgrade.md over ssh, while an application writes and reads.

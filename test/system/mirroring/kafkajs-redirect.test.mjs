@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 10
 // A kafkajs call spans two brokers, and only one of them stores its part before a redirect (decision 0144).
 import assert from 'node:assert/strict'

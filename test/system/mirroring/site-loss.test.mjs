@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @alone keeps both cores busy
 // @seconds 35
 // Failover, failback and promotion between two clusters. The first uses KRaft, and each is the source once.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 130
 // In a mixed cluster with default timeouts, kill -9 of the active controller or of a partition leader, of either program, loses nothing.
 import { test } from 'node:test'

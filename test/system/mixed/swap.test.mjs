@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // @alone keeps both cores busy
 // @seconds 95
 // A Kafka cluster with default timeouts becomes an Odradek cluster and then Kafka again, one node at a time, on the same directories and

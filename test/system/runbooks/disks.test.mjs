@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 40
 // The runbooks for disks. Each node has its metadata log in one directory, and a second directory on a small file system.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 30
 // The runbooks for a corrupt and a missing journal, on a cluster whose topics are all durable.
 import assert from 'node:assert/strict'

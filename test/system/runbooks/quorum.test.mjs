@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 80
 // The runbooks for the loss of most controllers.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 70
 // Volume snapshots and their restore, over KRaft and ZooKeeper.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @alone keeps both cores busy
 // @seconds 50
 // The life of one tiered topic on a real S3 server, seen through stock clients and Kafka's tools. Each test continues from the one before.

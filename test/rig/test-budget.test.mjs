@@ -1,0 +1,80 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 15
+// The integration tier within a time budget.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { alwaysRuns, describeLeftOut, optionalFilesInOrder, readRecentChange } from '../../scripts/lib/test-budget.mjs'
+import { runJobsWithin } from '../../scripts/lib/test-jobs.mjs'
+import { parseTestFile, testFiles } from '../../scripts/lib/test-tiers.mjs'
+import { root, runOrThrow } from './peers.mjs'
+import { temporaryDirectory } from './processes.mjs'
+
+test('a budget always includes the simulations and the tests of stored data and upgrades, and forgets no other file', () => {
+  const files = testFiles().filter((file) => [...file.tiers, ...file.zooKeeperTiers].includes('integration'))
+  const optional = files.filter((file) => !alwaysRuns(file)).map((file) => file.path)
+  assert.deepEqual(
+    optional.filter((path) => /^(src|test\/system\/simulation|test\/node\/(stored-data|upgrade))\//.test(path)),
+    [],
+  )
+  const args = ['scripts/test.mjs', '--tier=integration', '--minutes', '1', '--list']
+  const [always, rest] = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' }).stdout.split('While time remains')
+  for (const name of ['npm run check', 'simulations of src/sim', 'test/log/power-cut.test.mjs']) assert.ok(always.includes(name), name)
+  assert.deepEqual(new Set(rest.match(/test\/\S+/g)), new Set(optional))
+})
+
+test('the other files run nearest first, and then in an order that the commit draws', () => {
+  const files = Array.from({ length: 20 }, (_, at) => parseTestFile(`test/other/${at}.test.mjs`, ''))
+  files.push(parseTestFile('test/always.test.mjs', '// @always upgrades\n'))
+  const project = { files, users: new Map([['docs/a.md', ['test/other/7.test.mjs']]]), areas: {} }
+  const paths = ['docs/a.md', 'test/other/3.test.mjs', 'test/always.test.mjs']
+  const orderOf = (commit) => optionalFilesInOrder(project, { commit, paths }).map((file) => file.path)
+  assert.deepEqual(orderOf('a').slice(0, 2), ['test/other/3.test.mjs', 'test/other/7.test.mjs'])
+  assert.equal(orderOf('a').length, 20)
+  assert.deepEqual(orderOf('a'), orderOf('a'))
+  assert.notDeepEqual(orderOf('a'), orderOf('b'))
+})
+
+test('the recent change consists of the commits in the day before HEAD', () => {
+  const cwd = temporaryDirectory('recent')
+  const git = (line, date) =>
+    runOrThrow('git', `-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false ${line}`.split(' '), {
+      cwd,
+      env: { ...process.env, GIT_COMMITTER_DATE: date },
+    })
+  git('init')
+  assert.deepEqual(readRecentChange(cwd), { commit: '', paths: [] })
+  for (const [name, date] of Object.entries({ old: '2020-01-01T00:00Z', recent: '2020-01-02T00:00Z', 'last one': '2020-01-02T20:00Z' })) {
+    writeFileSync(join(cwd, name), '')
+    git('add --all')
+    git('commit --message=a', date)
+  }
+  assert.deepEqual(readRecentChange(cwd).paths, ['last one', 'recent'])
+})
+
+test('the end of the budget stops a job without failing it, keeps its earlier failures, and names what did not run', async () => {
+  const directory = temporaryDirectory('budget')
+  const jobOf = (name, seconds, body) => {
+    writeFileSync(join(directory, `${name}.mjs`), `import { test } from 'node:test'\n${body}`)
+    return { name, args: [join(directory, `${name}.mjs`)], load: 1 / 2, seconds, env: { NODE_TEST_CONTEXT: undefined } }
+  }
+  const hangs = "test('hangs', () => new Promise(() => setInterval(() => {}, 1000)))"
+  const jobs = [
+    jobOf('too long', 60, ''),
+    jobOf('hangs', 1, hangs),
+    jobOf('fails first', 1, `test('fails', () => { throw new Error('lost') })\n${hangs}`),
+    jobOf('too late', 1, ''),
+  ]
+  const results = await runJobsWithin(jobs, [{}], 10_000)
+  assert.deepEqual(
+    describeLeftOut(jobs, results).map((line) => line.replace(/\d+/, 'N')),
+    ['too long', 'hangs (stopped after N s)', 'fails first (stopped after N s)', 'too late'],
+  )
+  assert.deepEqual(
+    results.flatMap((it) => it.outcomes).map(({ name, result }) => `${name} ${result}`),
+    ['fails failed'],
+  )
+})
