@@ -1,11 +1,13 @@
 // Checks the current commit, builds its tarball in a temporary directory, and tests an installation of that tarball.
 // It publishes, pushes and tags nothing. It needs Linux, git and the npm registry.
-//   npm run release               writes the tarball, the archive and their checksums to .build/release/
-//   npm run release -- --check    only checks the working tree, the version and the changelog
+//   npm run release                          writes the tarball, the archive and their checksums to .build/release/
+//   npm run release -- --check               only checks the working tree, the version, the changelog and the long run
+//   npm run release -- --allow-unchecked     continues although the long run is incomplete; an open failure still refuses
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { installDirectory } from '../test/rig/processes.mjs'
+import { longRunGaps } from './lib/long-run/release-gate.mjs'
 import { optionsOf } from './lib/options.mjs'
 import { root } from './lib/paths.mjs'
 import { buildArchive, writeChecksum } from './lib/release-archive.mjs'
@@ -55,9 +57,19 @@ function build(version) {
   console.log('Nothing was published, pushed or tagged.')
 }
 
-const { check } = optionsOf({ check: { type: 'boolean' } })
+/** @param {boolean} allowsUnchecked */
+async function checkLongRun(allowsUnchecked) {
+  const { missing, failures } = await longRunGaps().catch((error) => refuse(error.message))
+  if (missing.length > 0) console.log(`The long run lacks these checks of this commit:\n${missing.map((line) => `  ${line}`).join('\n')}`)
+  if (failures.length > 0) refuse(`The long run has open failures:\n${failures.join('\n')}`)
+  if (missing.length === 0) return console.log('The long run is complete.')
+  if (!allowsUnchecked) refuse('Continue it with "npm run test:full -- --minutes 360", or release without it by adding --allow-unchecked.')
+}
+
+const { check, 'allow-unchecked': allowsUnchecked } = optionsOf({ check: { type: 'boolean' }, 'allow-unchecked': { type: 'boolean' } })
 const problems = releaseProblems(root)
 if (!check && process.platform !== 'linux') problems.push('the test of the installed package needs Linux')
 if (problems.length > 0) refuse(problems.join('\n'))
 console.log(`The working tree, the version and the changelog are ready for ${versionOf(root)}.`)
+await checkLongRun(allowsUnchecked)
 if (!check) build(versionOf(root))

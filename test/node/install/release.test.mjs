@@ -69,7 +69,8 @@ test('refuses a version whose tag is on another commit', () => {
   assert.deepEqual(releaseProblems(directory), ['another commit has the tag v1.10.0: raise the version'])
 })
 
-test('the command accepts a clean tree, refuses a changed one, and leaves no tarball after a failed build', () => {
+/** A repository with the command, whose build fails. test/rig/long-run.test.mjs tests the real `longRunGaps`. */
+function withCommand(gaps, files = {}) {
   const scripts = [
     'scripts/release',
     'scripts/lib/release-archive',
@@ -77,24 +78,41 @@ test('the command accepts a clean tree, refuses a changed one, and leaves no tar
     'scripts/lib/options',
     'scripts/lib/paths',
   ]
-  const tarball = '.build/release/odradek-1.10.0.tgz'
   const cwd = repository({
     ...Object.fromEntries(scripts.map((name) => [`${name}.mjs`, readFileSync(join(root, `${name}.mjs`), 'utf8')])),
     'scripts/prepare.mjs': "throw new Error('a type error')",
+    'scripts/lib/long-run/release-gate.mjs': `export const longRunGaps = async () => (${JSON.stringify(gaps)})`,
     'test/rig/processes.mjs': `export * from '${import.meta.resolve('../../rig/processes.mjs')}'`,
     '.gitignore': '.build/',
-    [tarball]: 'from an earlier run',
+    ...files,
   })
   const expect = (args, code, output) => {
     const { status, stdout, stderr } = spawnSync(process.execPath, ['scripts/release.mjs', ...args], { cwd, encoding: 'utf8' })
     assert.match(stdout + stderr, output)
     assert.equal(status, code)
   }
+  return { cwd, expect }
+}
+
+test('the command accepts a clean tree, refuses a changed one, and leaves no tarball after a failed build', () => {
+  const tarball = '.build/release/odradek-1.10.0.tgz'
+  const { cwd, expect } = withCommand({ missing: [], failures: [] }, { [tarball]: 'from an earlier run' })
   expect(['--check'], 0, /ready for 1\.10\.0/)
   expect([], 1, /a type error.*No release was built/s)
   assert.equal(existsSync(join(cwd, tarball)), false)
   write({ 'CHANGELOG.md': section('1.10.0'), 'notes.txt': '' }, cwd)
   expect([], 1, /^CHANGELOG\.md: commit or discard.*\nnotes\.txt: commit or discard/)
+})
+
+test('the command names the checks that the long run lacks, and its flag overrides those but no failure', () => {
+  const incomplete = withCommand({ missing: ['mutant: a vote is not persisted'], failures: [] })
+  for (const args of [[], ['--check']]) incomplete.expect(args, 1, /a vote is not persisted.*--allow-unchecked.\nNo release was built/s)
+  incomplete.expect(['--allow-unchecked'], 1, /a vote is not persisted.*a type error/s)
+  withCommand({ missing: [], failures: ['Failure 0123abcd'] }).expect(
+    ['--check', '--allow-unchecked'],
+    1,
+    /open failures:\nFailure 0123abcd/,
+  )
 })
 
 test('finds links to missing files and headings, outside fenced code', () => {
