@@ -72,6 +72,24 @@ test('no snapshot is written while a batch is partly replayed', async () => {
   assert.deepEqual(written, [7])
 })
 
+test('a snapshot that is due between two batches that were committed together waits for the second', () => {
+  const written: number[] = []
+  const quorum = {
+    bytesSinceSnapshot: 100,
+    highWatermark: 7,
+    writeSnapshot: (endOffset: number) => Promise.resolve(void written.push(endOffset)),
+  } as unknown as MetadataQuorum
+  // The active controller replayed both batches when it appended them. The quorum has delivered only the first, which ends at offset 5.
+  const replayed = { image: new ClusterImage(), isFullyReplayed: true, appliedOffset: 7, committedOffset: 5 }
+  const config = { metadataLogMaxRecordBytesBetweenSnapshots: 10, metadataLogMaxSnapshotIntervalMs: 0 }
+  const snapshots = new ControllerSnapshots({ clock: new ManualClock(), log: { write: () => {} } }, config, quorum, replayed)
+  snapshots.onCommitted()
+  assert.deepEqual(written, [])
+  replayed.committedOffset = 7
+  snapshots.onCommitted()
+  assert.deepEqual(written, [7])
+})
+
 test('a snapshot has the state at its offset, although the image changes while the quorum writes it', async () => {
   const world = await withTopic()
   const image = world.image()

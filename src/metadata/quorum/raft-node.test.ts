@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { NO_UUID } from '../../base/units.ts'
 import { QuorumWorld } from '../../sim/quorum-world.ts'
+import { slowSyncs } from '../../sim/slowness.ts'
 
 async function elected(world: QuorumWorld, limitMs = 2_000) {
   await world.until(() => world.leader() !== null, limitMs)
@@ -221,4 +223,31 @@ test('records appended during an fsync wait for the next fsync', async () => {
   assert.deepEqual(listener.values, ['a'])
   await world.clock.advance(20)
   assert.deepEqual(listener.values, ['a', 'b'])
+})
+
+test('a rounding error in the stopped clock of a voter does not make its timer spin', async (t) => {
+  const syncMs = 100_000
+  const keyOf = (id: number) => ({ id, directoryId: NO_UUID })
+  const vote = { kind: 'vote', epoch: 1, candidate: keyOf(2), voter: keyOf(1), lastEpoch: 0, lastOffset: 0, preVote: false } as const
+  // The vote sets an election deadline, and its fsync stops the voter's clock. The world's time is then much larger than the deadline, and
+  // has fewer fractional bits. For some of these fractions, the timer is rounded down and fires just before the deadline.
+  for (const fractionMs of [0.1, 0.2, 0.3, 0.4, 0.6, 0.7, 0.8, 0.9]) {
+    const world = new QuorumWorld(3, 1)
+    const { node, disk, process } = await world.start(1)
+    await world.clock.advance(fractionMs)
+    disk.slowSyncs = slowSyncs(
+      () => process,
+      () => (process.isBlocked ? 0 : syncMs),
+    )
+    void node.handleRequest(vote, 0)
+    await world.clock.settle()
+    assert.ok(process.isBlocked)
+    disk.slowSyncs = null
+    await world.clock.advance(syncMs)
+
+    // The clock throws if timers keep firing while no time passes.
+    const dials = t.mock.method(process, 'dial')
+    await world.clock.advance(syncMs)
+    assert.ok(dials.mock.callCount() > 0, 'the voter asks for votes after its deadline')
+  }
 })

@@ -346,4 +346,34 @@ export const quorumMutants = [
     edits: [{ file: 'metadata/quorum/snapshot-file.ts', find: '    await synced(file.sync(), writing)\n', replace: '' }],
     detectors: [nodes(300)],
   },
+  {
+    name: 'a snapshot is written between two batches that were committed together',
+    history: 'Found by simulation: the snapshot contains records that the quorum has not delivered, and the active controller crashes',
+    rule: 'RAFT-10',
+    edits: [
+      {
+        file: 'controller/controller-snapshots.ts',
+        find: 'appliedOffset === committedOffset && committedOffset === this.quorum.highWatermark',
+        replace: 'appliedOffset === this.quorum.highWatermark',
+      },
+    ],
+    detectors: [{ test: 'controller/controller-snapshots.test.ts' }],
+  },
+  {
+    name: 'a controller keeps running after its log has failed',
+    history: 'Found by simulation: a connection handles the disk error as a request error, and the controller then rejects all votes',
+    rule: 'RAFT-15',
+    edits: [
+      { file: 'controller/controller-node.ts', find: 'onFailure: (error) => this.failProcess(error)', replace: 'onFailure: () => {}' },
+    ],
+    detectors: [{ test: 'controller/controller-failure.test.ts' }],
+  },
+  {
+    name: 'a voter arms its timer for a rounding error',
+    history:
+      'Found by simulation: after a blocking fsync, the remaining delay is too small to advance the clock, and the timer fires forever',
+    rule: 'RAFT-19',
+    edits: [{ file: 'metadata/quorum/raft-node.ts', find: 'isRoundingError ? 1 : delayMs', replace: 'delayMs' }],
+    detectors: [{ test: 'metadata/quorum/raft-node.test.ts' }],
+  },
 ]
