@@ -126,4 +126,24 @@ export const silentMutants = [
     ],
     detectors: [{ simulation: 'quorum', seeds: 1000 }],
   },
+  {
+    name: 'a read skips an emptied segment',
+    history: 'Found by simulation: a disk loses the only write to a segment, and readers take the empty file for a gap in the offsets',
+    rule: 'S-4',
+    edits: [
+      {
+        file: 'log/log-reader.ts',
+        find: 'if (start.isContiguous && next !== start.until)',
+        replace: 'if (start.isContiguous && next !== start.until && until > start.position)',
+      },
+    ],
+    detectors: [{ test: 'log/misdirected-write.test.ts' }],
+  },
+  {
+    name: 'the scrubber skips an emptied segment',
+    history: 'Found by simulation: a disk loses the only write to a segment, and the replica stays in the ISR without those records',
+    rule: 'S-4',
+    edits: [{ file: 'log/scrubbing/scrubber.ts', find: '    checkSegmentEnd(log, segment, 0, next, limit)\n', replace: '' }],
+    detectors: [{ test: 'log/misdirected-write.test.ts' }],
+  },
 ]
