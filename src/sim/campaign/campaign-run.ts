@@ -24,7 +24,7 @@ import { DataLossPolicy } from './data-loss-policy.ts'
 import { placesOf, Workload } from './clients/workload.ts'
 import { TopicClients } from './partial/partition-clients.ts'
 import { PartialFaultWorkload } from './partial/workload.ts'
-import { laggingNodes, dispensable, obstacles } from './progress.ts'
+import { laggingNodes, dispensable, followersCaughtUpAt, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
 import { QuorumChecker } from './quorum-checker.ts'
 import { repairProperties } from './repair/options.ts'
@@ -349,8 +349,7 @@ export class CampaignRun {
     const { world } = this
     await world.run(Promise.all([this.workload.stop(), this.transactions?.stop(), this.defaultClients?.stop()]), quietMsMax)
     await this.applications?.stopProducers()
-    // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
-    await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
+    await this.passUntil(followersCaughtUpAt(world))
     // The applications' records are not in the history, and deleted records cannot be read. Both have their own checkers.
     if (this.applications === null && !this.deletesRecords)
       await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)

@@ -1,7 +1,10 @@
-import type { NodeId } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+
+/** A follower reconnects and catches up within this time, once its link carries data. */
+const catchUpMs: Millis = 1_500
 
 /** Lists the reasons why the cluster has not recovered. `alive` names the nodes that should be running. */
 export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readonly string[] {
@@ -35,6 +38,14 @@ export function laggingNodes(world: ClusterWorld, alive: readonly NodeId[]): rea
   return [...offsets]
     .filter(([, offset]) => offset < newest)
     .map(([id, offset]) => `node ${id} is at metadata offset ${offset} of ${newest}`)
+}
+
+/**
+ * The time from which the replicas of an idle cluster may be compared. A disconnected follower stays in the ISR for a long time, so the
+ * cluster can look healthy before TCP has retransmitted.
+ */
+export function followersCaughtUpAt({ network, clock }: ClusterWorld): Millis {
+  return network.links.passableAt(clock.mono()) + catchUpMs
 }
 
 function isMoving({ addingReplicas, removingReplicas }: PartitionImage): boolean {

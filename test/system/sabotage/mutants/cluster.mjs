@@ -184,4 +184,25 @@ export const clusterMutants = [
     ],
     detectors: [{ test: 'controller/state/simulation.test.ts' }, cluster(10)],
   },
+  {
+    name: 'a large fetch response is applied after its leader epoch has ended',
+    history: 'Found by simulation: the stale response removes the partition from the fetcher, which already follows it in the new epoch',
+    rule: 'REP-15',
+    edits: [{ file: 'broker/replicas/fetchers/fetch-loop.ts', find: 'if (!isStale()) this.apply(action)', replace: 'this.apply(action)' }],
+    detectors: [{ test: 'broker/replicas/long-appends.test.ts' }],
+  },
+  {
+    name: 'a disk error escapes when a large append is discarded',
+    history: 'Found by simulation: a full disk has no space for the segment that replaces the partly written one, and the node exits',
+    rule: 'REP-15',
+    edits: [{ file: 'broker/replicas/long-appends.ts', find: '    onDiskError(partition, error)\n', replace: '    throw error\n' }],
+    detectors: [{ test: 'broker/replicas/long-appends.test.ts' }],
+  },
+  {
+    name: 'the simulation compares replicas before a follower has reconnected',
+    history: 'A false alarm of the cluster simulation: a restored link carries nothing until TCP retransmits, but the ISR is full',
+    rule: 'REP-15',
+    edits: [{ file: 'sim/campaign/progress.ts', find: 'network.links.passableAt(clock.mono())', replace: 'clock.mono()' }],
+    detectors: [{ test: 'sim/campaign/progress.test.ts' }],
+  },
 ]
