@@ -65,4 +65,17 @@ export const dataSafetyMutants = [
     edits: [{ file: 'broker/replicas/copy-flushes.ts', find: 'return isDue', replace: 'return false' }],
     detectors: [{ test: 'broker/replicas/durability.test.ts' }],
   },
+  {
+    name: 'a set-aside copy is only a warning although no complete replica replaces it',
+    history: 'The copy may have the last readable records of a partition without a leader, and health passes',
+    rule: 'D-1',
+    edits: [
+      {
+        file: 'broker/replicas/set-aside-manager.ts',
+        find: 'this.hasCompleteReplica(image.partition(topicId, partition)) && hasOnlyMissedElections(',
+        replace: 'hasOnlyMissedElections(',
+      },
+    ],
+    detectors: [{ test: 'broker/replicas/set-aside-manager.test.ts' }],
+  },
 ]
