@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { planRestore } from '../../admin/bucket-restore/plan.ts'
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
+import { reassign } from '../../admin/rebalance/reassignments.ts'
 import { discardRemoteHistories } from '../../admin/remote-history.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import { logStartKey, segmentKeys } from '../../log/remote/object-names.ts'
@@ -306,6 +307,32 @@ test('TS-13: a new leader reports the damage that the former leader found', asyn
   await world.clock.advance(5_000)
   assert.equal(status().isUnsafe, true)
   assert.match(status().problem, /^Offsets 0 to 0 are corrupt/)
+})
+
+test('a former leader deletes its local segments, although its downloads of their copies were corrupt while it led', async () => {
+  const { world, bucket, addSegments, hosted, leader, status, until, configure, keys } = await setUp({}, { nodes: 2 })
+  const former = leader()
+  const next = 3 - former
+  await addSegments(1)
+  await until(() => status().remoteSegments === 1)
+  // No replica can upload a replacement, so the first copy stays the only one.
+  bucket.fault = ({ node, operation, key }) => {
+    if (!key.endsWith('.log')) return null
+    if (operation === 'put') return { problem: 'unavailable' }
+    return node === former ? { wrongByteAt: 0.99 } : null
+  }
+  await configure('local.retention.ms', '1')
+  await until(() => keys(/damaged/).length === 1)
+
+  const admin = world.admin()
+  await world.run(reassign(admin, [{ topic: 't', partition: 0, to: [next, former] }]))
+  await ask(world, next, apis.electLeaders, { electionType: 0, topicPartitions: [{ topic: 't', partitions: [0] }], timeoutMs: 5_000 })
+  await until(() => hosted(next).isLeader && !hosted(former).isLeader)
+  assert.equal(hosted(former).log.localLogStartOffset, 0)
+
+  bucket.fault = ({ operation, key }) => (operation === 'put' && key.endsWith('.log') ? { problem: 'unavailable' } : null)
+  await until(() => keys(/damaged/).length === 0)
+  await until(() => hosted(former).log.localLogStartOffset === 1)
 })
 
 /** A stopped follower has the only local copy of `count` segments, and the other replicas start at offset `count + 1`. */

@@ -31,8 +31,3 @@ test('the checker detects the deletion of a segment that is not in the bucket', 
   })
   assert.equal((await runSeed(1, { overrides: small })).failure?.rule, 'TS-2')
 })
-
-test('a former leader deletes its local segments, although its downloads of their copies were damaged while it led', async () => {
-  const { failure } = await runSeed(20_022)
-  if (failure !== null) assert.fail(describeFailure(failure))
-})

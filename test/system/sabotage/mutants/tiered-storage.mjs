@@ -47,4 +47,17 @@ export const tieredStorageMutants = [
       { simulation: 'tiered storage', seeds: 20, overrides: { nodes: 1, nodeFaults: [], hasLateDamage: true, localRetentionMs: 1000 } },
     ],
   },
+  {
+    name: 'a former leader keeps its findings of corrupt downloads',
+    history: 'Found by simulation: as a follower, it never verified those copies again, and never deleted its local segments',
+    rule: 'TS-13',
+    edits: [
+      {
+        file: 'broker/tiered-storage/remote-damage.ts',
+        find: 'if (this.unstored.get(id) === finding) this.unstored.delete(id)',
+        replace: 'if (finding === null) this.unstored.delete(id)',
+      },
+    ],
+    detectors: [{ test: 'broker/tiered-storage/remote-log-manager.test.ts' }],
+  },
 ]
