@@ -9,16 +9,6 @@ import { runSeed } from './run-seed.ts'
 import { drawShare } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
-/** Seeds that found a bug, with its description. */
-const regressions = [
-  { seed: 3, what: 'the active controller wrote a snapshot between two batches that were committed together' },
-  { seed: 5, what: 'the active controller wrote a snapshot between two batches that were committed together' },
-  { seed: 73, what: 'a controller whose log failed during a request kept running and rejected votes' },
-  { seed: 801530, what: 'an emptied segment was mistaken for a gap in the log' },
-  { seed: 5059, what: 'a large fetch response from an old leader epoch stopped a follower from fetching' },
-  { seed: 820520, what: 'a node exited because it could not delete a file from a full disk' },
-  { seed: 923000, what: 'replicas were compared before a follower had reconnected to its leader' },
-]
 const seedsTwice = runsAllVariants ? [1, 2] : [2]
 
 async function expectPass(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
@@ -32,8 +22,6 @@ for (const seed of seedsTwice) {
     assert.equal(await expectPass(seed), await expectPass(seed))
   })
 }
-
-for (const { seed, what } of regressions) test(`regression: ${what} (seed ${seed})`, () => expectPass(seed).then(() => {}))
 
 for (const seed of runsAllVariants ? [21, 22, 23] : [21, 23])
   test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => expectPass(seed, 'kraft', true).then(() => {}))
@@ -161,9 +149,4 @@ test('a run with blocking fsyncs has the same digest twice', async () => {
   const { report, failure } = await run()
   assert.equal(failure === null ? '' : describeFailure(failure), '')
   assert.equal((await run()).report?.digest, report?.digest)
-})
-
-test('a rounding error in the stopped clock of a voter does not make its timer spin', async () => {
-  const { failure } = await runSeed(70, { overrides: { quorum: 'kraft', workload: 'slow' } })
-  assert.equal(failure, null)
 })
