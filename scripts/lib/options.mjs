@@ -21,14 +21,34 @@ function headerComment(file) {
  * @param {string} [moreHelp] generated lines that follow the header comment
  */
 export function optionsOf(options, args = process.argv.slice(2), moreHelp = '') {
-  if (args.includes('--help')) {
+  return parse({ args: [...args], options }, moreHelp).values
+}
+
+/**
+ * Like `optionsOf`, for a script that also takes words.
+ * @template {NonNullable<import('node:util').ParseArgsConfig['options']>} T
+ * @param {T} options
+ */
+export function optionsAndWordsOf(options) {
+  const { values, positionals } = parse({ args: process.argv.slice(2), options, allowPositionals: true }, '')
+  return { values, words: positionals }
+}
+
+/** @template {import('node:util').ParseArgsConfig & { args: string[] }} T @param {T} config @param {string} moreHelp */
+function parse(config, moreHelp) {
+  if (config.args.includes('--help')) {
     process.stdout.write(`${headerComment(process.argv[1] ?? '')}\n${moreHelp}`)
     process.exit(0)
   }
   try {
-    return parseArgs({ args: [...args], options }).values
+    return parseArgs(config)
   } catch (error) {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\nRun with --help to list the options.\n`)
-    process.exit(64)
+    return exitWithUsage(error instanceof Error ? error.message : String(error))
   }
+}
+
+/** @param {string} problem @returns {never} */
+export function exitWithUsage(problem) {
+  process.stderr.write(`${problem}\nRun with --help to list the options.\n`)
+  process.exit(64)
 }
