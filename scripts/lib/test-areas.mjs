@@ -152,6 +152,7 @@ export const areas = {
   'src/protocol/': ['test/protocol/', compat],
   'src/schemas/': schemaRegistry,
   'src/sim/': ['test/system/simulation/'],
+  'src/sim/mutation/': ['test/system/mutation/'],
   'src/testing/': ['test/testing/', 'test/system/examples/testing'],
 
   'bench/': ['test/performance/bench/'],
