@@ -11,6 +11,7 @@ import { alterMirror } from '../../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { countDeadJobs } from '../../../admin/queues/dead-jobs.ts'
+import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { countSelectedJobs } from '../../../admin/queues/list-dead-jobs.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteRecords } from '../../../admin/records/delete-records.ts'
@@ -23,6 +24,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceRaw, recordsIn } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
+import { OffsetSync } from '../../mirroring/sync/offset-sync.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
@@ -157,6 +159,19 @@ test('a mirror keeps a deleted job while its dead letter is missing', async () =
   await west.clock.advance(syncMs)
   await west.run(failover(west.admin(), 'east'))
   assert.deepEqual(await work(west), ['dies'])
+})
+
+test('the finished jobs that a mirror has deleted before the copy of their progress do not count as lost after a failover', async (t) => {
+  const { east, west } = await mirrored()
+  await run(east, 'a')
+  t.mock.method(OffsetSync.prototype, 'copy', () => Promise.resolve([]))
+  await run(east, 'b', 'c')
+  await east.run(deleteRecords(east.admin(), [{ topic: 'jobs', partition: 0, offset: 3, logStartOffset: 0, endOffset: 3 }]))
+  await west.clock.advance(syncMs)
+  assert.equal(await logStart(west, 'jobs'), 3)
+  await west.run(failover(west.admin(), 'east'))
+  await run(west, 'd')
+  assert.equal((await west.run(describeQueue(west.admin(), 'jobs'))).lost, 0)
 })
 
 test('a promotion does not wait for dead letters that a retry deleted before their copy', async () => {

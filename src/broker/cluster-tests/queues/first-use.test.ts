@@ -179,6 +179,19 @@ for (const isWholeLink of [true, false])
     assert.ok(west.recordsOf(1, timers, 9).length > 0)
   })
 
+test('a redirect waits for a timer topic that the link has yet to mirror', async () => {
+  const { east, west } = await mirrored()
+  // The arrival of a setting marks a round of the link, so the check of the redirect precedes the next round.
+  const setting = { name: 'segment.ms', operation: 'set', value: '7200000' } as const
+  await east.run(changeConfigs(east.admin(), { type: 'topic', name, changes: [setting] }))
+  await west.until(() => west.image().configs.ofTopic(name).get(setting.name) === setting.value, syncMs)
+  assert.deepEqual([await lookUp(east), partitionCount(west)], [26, 0])
+  const progress: string[] = []
+  const { topics } = await west.run(promote(west.admin(), 'east', { redirects: true, onProgress: (it) => void progress.push(it) }))
+  assert.match(progress[0] ?? '', /^Waiting to start: jobs\.timers.*yet to create the mirror topic/)
+  assert.deepEqual(topics.toSorted(), ['dlq.jobs', name, timers])
+})
+
 test("a mirror deletes no job before it has the source's new timer topic", async () => {
   const { east, west } = await mirrored()
   const first = { topic: name, partition: 0 }

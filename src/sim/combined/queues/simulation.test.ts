@@ -25,18 +25,6 @@ test('a queue with delayed jobs stays whole through a switch of sites and a rest
     assert.ok(report?.outcomes.has(name), name)
 })
 
-test('a redirected worker starts no second copy of a running job', async () => {
-  await reportOf(4, { steps: ['redirect'], workers: 1 })
-})
-
-test('a redirect waits for a timer topic that appears just before it', async () => {
-  await reportOf(15, { steps: ['redirect'], workers: 1, jobDelayMsMax: 3_000, firstUse: 'beforeCopy' })
-})
-
-test('the finished jobs that a mirror has deleted do not count as lost after a failover', async () => {
-  for (const seed of [6, 14]) await reportOf(seed, { steps: ['failover', 'failover'] })
-})
-
 test('deploys, leader moves, resets and busy handlers cost no attempt', async () => {
   const report = await reportOf(2, { steps: ['brokerRestart', 'deploy', 'reset', 'busyHandlers'], workers: 1, concurrency: 12 })
   assert.ok((report?.commits ?? 0) > 0)

@@ -88,4 +88,33 @@ export const mirroringMutants = [
     edits: [{ file: 'broker/api/produce/shared-producer-ids.ts', find: 'compared?.get(it.lastOffset) === true', replace: 'true' }],
     detectors: [pair({ hasMovingClients: true, isWestUsed: true })],
   },
+  {
+    name: 'a new timer topic prevents a redirect',
+    history:
+      "Found by simulation: a queue's first delayed job shortly before the promotion made it fail, with the advice to delete the topic",
+    rule: 'J-8',
+    edits: [{ file: 'broker/mirroring/redirect/hold-clients.ts', find: 'newTimers.has(it)', replace: 'false' }],
+    detectors: [{ test: 'broker/cluster-tests/queues/first-use.test.ts' }],
+  },
+  {
+    name: 'the finished jobs that a mirror has deleted count as lost',
+    history:
+      "Found by simulation: a mirror follows its source's log start before it has the group's progress, and a failover raised an alert",
+    rule: 'J-2',
+    edits: [{ file: 'broker/share/unfinished/lost-offsets.ts', find: 'this.mirroredStarts.get(hosted) ?? 0', replace: '0' }],
+    detectors: [{ test: 'broker/cluster-tests/queues/copied-queue-progress.test.ts' }],
+  },
+  {
+    name: 'a redirected worker does not recognize its running job',
+    history: 'Found by simulation: the topic has another id at the second site, and the worker started a second copy of the job',
+    rule: 'J-6',
+    edits: [
+      {
+        file: 'client/worker/worker.ts',
+        find: 'this.lost.has(job.idempotencyKey)',
+        replace: 'this.lost.get(job.idempotencyKey)?.at.topicId === job.at.topicId',
+      },
+    ],
+    detectors: [{ test: 'client/worker/redirect.test.ts' }],
+  },
 ]
