@@ -152,6 +152,7 @@ export const areas = {
   'src/protocol/': ['test/protocol/', compat],
   'src/schemas/': schemaRegistry,
   'src/sim/': ['test/system/simulation/'],
+  'src/sim/long-run/': ['test/rig/long-run'],
   'src/sim/mutation/': ['test/system/mutation/'],
   'src/testing/': ['test/testing/', 'test/system/examples/testing'],
 
@@ -171,6 +172,7 @@ export const areas = {
   package: installation,
   'scripts/lib/bundle': installation,
   'scripts/lib/compile': installation,
+  'scripts/lib/long-run/': ['test/rig/long-run'],
   'scripts/lib/release-archive': [productionPage],
   'scripts/prepare': installation,
   'test/rig/go/': [`${compat}franz-go`, `${compat}groups-franz-go`],

@@ -51,7 +51,7 @@ async function runMutantCheck({ mutant }, { signal }) {
 }
 
 /** @param {import('../test-jobs.mjs').JobResult[]} results @param {string} command @returns {Finding} */
-export function findingOfJobs(results, command) {
+function findingOfJobs(results, command) {
   const ms = results.reduce((sum, it) => sum + it.ms, 0)
   const outcomes = results.flatMap((it) => it.outcomes)
   const [failed, skipped, passed] = ['failed', 'skipped', 'passed'].map((result) => outcomes.find((it) => it.result === result))
