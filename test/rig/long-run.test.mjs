@@ -1,13 +1,12 @@
 // @tier integration
 // @needs little-cpu
-// @seconds 30
 // `npm run test:full -- --minutes N` in a small repository, which has the real scripts and stand-ins for the checks.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { test } from 'node:test'
+import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { load } from './build.mjs'
 import { root, runOrThrow } from './peers.mjs'
@@ -70,6 +69,7 @@ class Repository {
   node(...args) {
     const env = { ...process.env, NODE_TEST_CONTEXT: undefined, ODRADEK_LONG_RUN_RESULTS: this.results, XDG_CACHE_HOME: this.cache }
     const child = spawn(process.execPath, args, { cwd: this.directory, env })
+    after(() => child.kill())
     let output = ''
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
     return { child, ended: once(child, 'close').then(([status]) => ({ status, output })) }
@@ -93,15 +93,13 @@ class Repository {
   }
 }
 
-async function untilLines(path, count) {
-  while (!existsSync(path) || readFileSync(path, 'utf8').split('\n').length <= count) await sleep(20)
+async function untilLines(path, count, signal) {
+  while (!existsSync(path) || readFileSync(path, 'utf8').split('\n').length <= count) await sleep(20, undefined, { signal })
 }
 
-test('a killed run keeps its results, and the next one continues with new seeds', { timeout: 120_000 }, async () => {
-  const marks = temporaryDirectory('marks')
-  const [seedsFile, startsFile] = [join(marks, 'seeds'), join(marks, 'starts')]
+test('a killed run keeps its results, and the next one repeats only the file that it stopped', { timeout: 120_000 }, async (t) => {
+  const startsFile = join(temporaryDirectory('marks'), 'starts')
   const repository = new Repository({
-    'src/sim/log-crash.ts': simulation(`(await import('node:fs')).appendFileSync(${JSON.stringify(seedsFile)}, seed + '\\n')`),
     'test/a.test.mjs': testFile("test('passes', () => {})"),
     'test/b.test.mjs': testFile(`test('hangs the first time', async () => {
       fs.appendFileSync(${JSON.stringify(startsFile)}, '\\n')
@@ -109,25 +107,38 @@ test('a killed run keeps its results, and the next one continues with new seeds'
     })`),
   })
   await repository.expect(0, /Test files: 1 of 1 covered/, 5, 'test/a')
-  const first = repository.start(5, 'log core', 'file:')
-  await Promise.all([untilLines(seedsFile, 3), untilLines(startsFile, 1)])
-  first.child.kill('SIGKILL')
-  assert.match((await first.ended).output, /Missing:\n {2}seeds of the log core: [1-9]\d* seeds.*\n {2}file: test\/b.test.mjs\n/)
+  const killed = repository.start(5, 'file:')
+  await untilLines(startsFile, 1, t.signal)
+  killed.child.kill('SIGKILL')
+  assert.match((await killed.ended).output, /Missing:\n {2}file: test\/b.test.mjs\n/)
 
   // The results outlive the copy, and uncommitted changes are not tested.
   rmSync(repository.cache, { recursive: true })
   repository.write({ 'test/b.test.mjs': testFile('process.exit(1)') })
   await repository.expect(0, /leaves out your uncommitted changes.*Test files: 2 of 2 covered/s, 5, 'file:')
   assert.deepEqual([repository.outcomesOf('test/a'), repository.outcomesOf('test/b')], [['passed'], ['stopped', 'passed']])
+})
 
-  const earlierSeeds = readFileSync(seedsFile, 'utf8').split('\n').slice(0, -1)
-  rmSync(seedsFile)
-  const second = repository.start(5, 'log core', '--background')
-  await untilLines(seedsFile, 3)
-  second.child.kill('SIGINT')
-  assert.equal((await second.ended).status, 0)
-  assert.deepEqual(repository.outcomesOf('log core'), ['passed', 'passed'])
-  assert.ok(!earlierSeeds.includes(readFileSync(seedsFile, 'utf8').split('\n')[0]))
+test('an interrupted run keeps its seeds, and the next one adds new ones', { timeout: 120_000 }, async (t) => {
+  const seedsFile = join(temporaryDirectory('marks'), 'seeds')
+  const repository = new Repository({
+    'src/sim/log-crash.ts': simulation(`(await import('node:fs')).appendFileSync(${JSON.stringify(seedsFile)}, seed + '\\n')`),
+  })
+  const runUntil = async (signal, ...options) => {
+    writeFileSync(seedsFile, '')
+    const { child, ended } = repository.start(5, 'log core', ...options)
+    await untilLines(seedsFile, 100, t.signal)
+    child.kill(signal)
+    const { status, output } = await ended
+    const total = Number(/Missing:\n {2}seeds of the log core: (\d+) seeds/.exec(output)?.[1])
+    return { status, total, seeds: readFileSync(seedsFile, 'utf8').split('\n').slice(0, -1) }
+  }
+  const first = await runUntil('SIGKILL')
+  assert.ok(first.total > 0 && first.total <= first.seeds.length, `${first.total} of ${first.seeds.length} seeds were counted`)
+  const second = await runUntil('SIGINT', '--background')
+  assert.equal(second.status, 0)
+  assert.ok(second.total > first.total && second.total <= first.total + second.seeds.length)
+  assert.ok(!first.seeds.includes(second.seeds[0]))
 })
 
 test('a failure prints its command, is not retried, and stays open until a commit names it', { timeout: 120_000 }, async () => {
@@ -143,7 +154,9 @@ test('a failure prints its command, is not retried, and stays open until a commi
   assert.match(output, /test\/skips.test.mjs \(skipped: compares: needs Java\)/)
 
   repository.commit('Change the test', { 'test/fails.test.mjs': testFile("test('counts', () => {})") })
-  await repository.expect(1, /Open failures: [56]$/m, 5, 'test/fails')
+  // The number of failed seeds depends on how many ran at once.
+  const [total] = /Open failures: \d+$/m.exec(output)
+  await repository.expect(1, new RegExp(`${total}$`, 'm'), 5, 'test/fails')
   assert.deepEqual(repository.outcomesOf('test/fails'), ['failed'])
   const printGaps = "console.log(JSON.stringify(await (await import('./scripts/lib/long-run/release-gate.mjs')).longRunGaps()))"
   const gaps = async () => JSON.parse((await repository.node('--input-type=module', '--eval', printGaps).ended).output)
