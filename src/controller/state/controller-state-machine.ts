@@ -318,8 +318,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       continueFailover(this.state, now, out)
     } else if (hasExpired) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
-      if (late > lateWakeMsMin) sessions.onOwnStall(late)
-      else if (!sessions.renewIfWaiting(now, expired.id)) this.fenceSilent(expired.id, out)
+      const isExtended = late > lateWakeMsMin && sessions.extendForOwnStall(late, expired.id)
+      if (!isExtended && !sessions.renewIfWaiting(now, expired.id)) this.fenceSilent(expired.id, out)
     } else if (this.state.fitness.nextRoundAt <= now) {
       this.state.fitness.runRound(now, out)
     } else if (this.drain !== null && this.drain.nextRoundAt <= now) {

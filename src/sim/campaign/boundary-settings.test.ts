@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
+import { drawAnyTopicSettings, drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
 import { drawShare, shareTopicSettings } from './share/options.ts'
 
 test('the settings of checked topics put no low limit on the size of a record', () => {
@@ -14,6 +14,14 @@ test('the settings of checked topics put no low limit on the size of a record', 
     .filter(([name]) => /message\.(max\.)?bytes$/.test(name))
   assert.ok(limits.length > 0)
   for (const [name, value] of limits) assert.ok(Number(value) >= 1024 * 1024, `${name}=${value}`)
+})
+
+test('no topic gets settings under which a permitted fault causes an unclean election', () => {
+  const prng = new Prng(1)
+  const drawn = Array.from({ length: 200 }, () => drawAnyTopicSettings(prng))
+  const valuesOf = (name: string) => drawn.flatMap((settings) => settings[name] ?? [])
+  assert.equal(Math.min(...valuesOf('min.insync.replicas').map(Number)), 2)
+  assert.deepEqual([...valuesOf('flush.messages'), ...valuesOf('unclean.leader.election.enable')], [])
 })
 
 test('a topic gets boundary values for the settings of the share workload only in runs without a share group', () => {

@@ -3,6 +3,7 @@ import { brokerConfigs } from '../../config/broker-configs.ts'
 import type { ConfigKey } from '../../config/config-key.ts'
 import { serverSynonym, topicConfigs } from '../../config/topic-configs.ts'
 import { boundaryValues } from '../boundaries/settings.ts'
+import { minInsyncReplicas } from './data-loss-policy.ts'
 
 type Settings = Record<string, string>
 
@@ -29,12 +30,15 @@ function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, v
   return settings
 }
 
+/** The campaign's faults leave a complete replica only under the campaign's own guarantees (`DataLossPolicy`). */
+function mayCauseUncleanElection(name: string, value: string): boolean {
+  if (name === 'min.insync.replicas') return Number(value) < minInsyncReplicas
+  return name === 'unclean.leader.election.enable' || name === 'flush.messages'
+}
+
 /** Boundary values for a topic whose records are not checked. The checkers report an unclean election on any topic. */
 export function drawAnyTopicSettings(prng: Prng): Settings {
-  const settings = draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
-  // A topic that is not flushed gets an unclean election after all nodes lose power.
-  delete settings['flush.messages']
-  return settings
+  return draw(prng, topicConfigs.values(), (name, value) => !mayCauseUncleanElection(name, value))
 }
 
 /** Boundary values under which a topic still accepts and keeps every record. */

@@ -68,7 +68,7 @@ export const AT_ONCE: Millis = -Infinity
  *             no heartbeat in this term                the start of the term, or the last moment at which the predecessor may be active
  *             the same, on a silent predecessor's node earlier by that silence, but three heartbeat intervals remain
  *             a heartbeat waited for its response      not before the response
- *             the controller's own stall               later by the stall and two heartbeat intervals
+ *             the controller's own stall               later by the stall and two heartbeat intervals, until these add up to 9 s
  *   timeout   registration                             the granted timeout: by default 1.3 s, and 9 s for a Kafka broker
  *             measured slowness                        at least three of the broker's gaps between heartbeats
  *             overload                                 at least the granted timeout plus the extension, up to 9 s

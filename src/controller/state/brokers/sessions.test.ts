@@ -32,6 +32,27 @@ function run(controller: TestController, ms: number, intervals: Readonly<Record<
   return fencedAt
 }
 
+/** The controller runs only at the end of each stall. It wakes, and then reads the heartbeats of the `alive` brokers. */
+function stall(controller: TestController, ms: number, alive: readonly number[]): number[] {
+  controller.now += ms
+  controller.pass(0)
+  for (const id of alive) controller.heartbeat(id)
+  return [...controller.image.brokers.all()].filter((it) => it.fenced).map((it) => it.id)
+}
+
+test('a controller that wakes late every time fences a hung broker, and no other', () => {
+  const controller = cluster(defaultSessionTimes, odradek(), odradek(), odradek())
+  const fencedAfterEach = Array.from({ length: 20 }, () => stall(controller, 1_500, [1, 2]))
+  assert.deepEqual(fencedAfterEach[5], [], 'the first 9 s of stalls do not count')
+  assert.deepEqual(fencedAfterEach.at(-1), [3])
+})
+
+test('one stall of the controller fences no broker, however long it is', () => {
+  const controller = cluster(defaultSessionTimes, odradek(), odradek(), odradek())
+  assert.deepEqual(stall(controller, 600_000, [1, 2, 3]), [])
+  assert.deepEqual(run(controller, 5_000, { 1: 200, 2: 200, 3: 200 }), {})
+})
+
 test('by default a Kafka broker has 9 s and an Odradek broker 1.3 s, also under a new controller', () => {
   const controller = cluster(defaultSessionTimes, odradek(), odradek(), kafka)
   assert.deepEqual(run(controller, 20_000, { 1: 200, 2: 200, 3: 2_000 }), {})

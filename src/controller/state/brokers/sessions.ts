@@ -58,6 +58,9 @@ const kafkaGapRule: GapRule = { count: 2, minMs: 0, maxMs: 20_000 }
 /** The gaps of an Odradek broker show a slow link or CPU. Pauses with a second of regular heartbeats in between do not count. */
 const slowGapsCount = 5
 
+/** A starved controller wakes late every time, and must still fence a hung broker. The stall that exceeds this sum counts in full. */
+const ownStallsMsMax: Millis = extendedSessionMsMax
+
 /** A session lasts at least this many observed heartbeat intervals. */
 const observedHeartbeatsPerSession = 3
 
@@ -273,9 +276,11 @@ export class Sessions {
     return session?.epoch === epoch ? fencingDeadline(session, this.term) : NEVER
   }
 
-  /** The controller itself stalled, and could not receive heartbeats. */
-  onOwnStall(stalledMs: Millis): void {
-    for (const { contact, granted } of this.sessions.values()) contact.ownStallMs += stalledMs + 2 * granted.heartbeatIntervalMs
+  /** The controller itself stalled, and could not receive heartbeats. Returns whether that extends the session of the `expired` broker. */
+  extendForOwnStall(stalledMs: Millis, expired: NodeId): boolean {
+    const extended = [...this.sessions.values()].filter((it) => it.contact.ownStallMs < ownStallsMsMax)
+    for (const { contact, granted } of extended) contact.ownStallMs += stalledMs + 2 * granted.heartbeatIntervalMs
+    return extended.some((it) => it.id === expired)
   }
 
   /** The listeners of an unfenced broker refused a connection. If its deadline is now AT_ONCE, the caller must call `onFastFence`. */

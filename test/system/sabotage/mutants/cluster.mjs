@@ -205,4 +205,18 @@ export const clusterMutants = [
     edits: [{ file: 'sim/campaign/progress.ts', find: 'network.links.passableAt(clock.mono())', replace: 'clock.mono()' }],
     detectors: [{ test: 'sim/campaign/progress.test.ts' }],
   },
+  {
+    name: 'a starved controller never fences a hung broker',
+    history: 'Found by simulation: the controller woke late for every deadline, and extended the session each time',
+    rule: 'LIVE-3',
+    edits: [{ file: 'controller/state/brokers/sessions.ts', find: 'it.contact.ownStallMs < ownStallsMsMax', replace: 'true' }],
+    detectors: [{ test: 'controller/state/brokers/sessions.test.ts' }],
+  },
+  {
+    name: 'the simulation creates a topic that does not survive its faults',
+    history: 'A false alarm of the cluster simulation: with min.insync.replicas=1, the only in-sync replica lost power',
+    rule: 'REP-11',
+    edits: [{ file: 'sim/campaign/boundary-settings.ts', find: 'Number(value) < minInsyncReplicas', replace: 'false' }],
+    detectors: [{ test: 'sim/campaign/boundary-settings.test.ts' }],
+  },
 ]
