@@ -50,6 +50,10 @@ if (values.shrink && workloads[workload].shrinks === undefined) {
   process.stderr.write(`--shrink needs a fault plan or independent steps, which the ${workload} workload does not have\n`)
   process.exit(64)
 }
+
+/** An immediate exit would drop the output that a pipe has not accepted yet. @param {number} status */
+const exitAfterOutput = (status) => new Promise(() => process.stdout.write('', () => process.exit(status)))
+
 const seeds = Number(seedsGiven ?? '1000')
 const from = Number(fromGiven ?? '1')
 if (process.env.ODRADEK_DIST === undefined) prepare()
@@ -57,14 +61,14 @@ const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const only = values.kind ?? values.only
 if (only === 'cluster' || workload !== 'mixed' || seed !== undefined || minutes !== undefined) {
   if (seed !== undefined)
-    process.exit(await runOne({ dist, quorum, workload, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))
+    await exitAfterOutput(await runOne({ dist, quorum, workload, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))
   const limits = {
     from: fromGiven === undefined ? null : from,
     count: seedsGiven === undefined && minutes !== undefined ? Infinity : seeds,
     minutes: minutes === undefined ? null : Number(minutes),
     jobs: jobs === undefined ? null : Number(jobs),
   }
-  process.exit(await runCampaign({ dist, quorum, workload, ...limits, savesResults: values.ledger }))
+  await exitAfterOutput(await runCampaign({ dist, quorum, workload, ...limits, savesResults: values.ledger }))
 }
 const simulations = Object.keys(coreSimulations).filter((name) => only === undefined || only === name)
 if (simulations.length === 0) {

@@ -230,7 +230,7 @@ async function testWithinBudget() {
 
 async function startLongRun() {
   const { revision, isBackground } = options
-  process.exitCode = await orUsageError(() => launchLongRun({ minutes, revision, words, isBackground, coresMax }))
+  process.exitCode = await orUsageError(() => launchLongRun({ minutes, revision, words, isBackground, skipsFail, coresMax }))
 }
 
 const commands = { selection: testSelection, change: testChange, budget: testWithinBudget, longRun: startLongRun }

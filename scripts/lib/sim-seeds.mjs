@@ -15,11 +15,15 @@ const seedMsMax = 10 * 60_000
 /** Each multiple of this number runs twice, to check determinism. */
 const repeatEvery = 100
 
-/** The command that runs one seed again. @param {Omit<Simulation, 'dist'>} simulation @param {number} seed */
-export function commandFor({ workload, quorum }, seed) {
-  if (quorum === undefined) return `npm run sim -- --only ${workload} --from ${seed} --seeds 1`
+/**
+ * The command that runs one seed again. State that leaks between seeds shows only after the earlier ones of its process, from `first` on.
+ * @param {Omit<Simulation, 'dist'>} simulation @param {number} seed @param {number} [first]
+ */
+export function commandFor({ workload, quorum }, seed, first = seed) {
+  const range = `--from ${first} --seeds ${seed - first + 1}`
+  if (quorum === undefined) return `npm run sim -- --only ${workload} ${range}`
   const choices = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
-  return `npm run sim -- --kind cluster${choices} --seed ${seed} --explain`
+  return `npm run sim -- --kind cluster${choices} ${first === seed ? `--seed ${seed} --explain` : `${range} --jobs 1`}`
 }
 
 /** Runs seeds one after another. It is usable until a seed has failed. */

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 20
 // A group changes from kafkajs to odradek/client and back, one member at a time and under load, as docs/build/move-from-kafkajs.md describes.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // Tests `odradek/kafkajs` with the real client. A scenario that runs with both producers also shows the plain client's fault.
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, test } from 'node:test'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // @seconds 10
 // `odradek restore` from a directory into a cluster with an authorizer.
 import assert from 'node:assert/strict'

@@ -1,97 +1,20 @@
 // @tier integration
 // @needs little-cpu
+// @seconds 15
 // `npm run test:full -- --minutes N` in a small repository, which has the real scripts and stand-ins for the checks.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { after, test } from 'node:test'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { commandFor } from '../../scripts/lib/sim-seeds.mjs'
 import { load } from './build.mjs'
-import { root, runOrThrow } from './peers.mjs'
 import { temporaryDirectory } from './processes.mjs'
+import { mutantOf, Repository, testFile } from './small-repository.mjs'
 
 const { readHistory } = await load('sim/long-run/git-history.js')
-const { readResults } = await load('sim/long-run/results.js')
 
-const copied = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts', 'src/sim/long-run', 'test/rig', 'test/system/sabotage']
 const simulation = (body) => `export async function simulateLogCrash(seed: number) {\n${body}\n}\n`
-const testFile = (body) => `// @tier integration, full\nimport { test } from 'node:test'\nimport * as fs from 'node:fs'\n${body}\n`
-const mutantOf = (name, replace) => ({
-  name,
-  edits: [{ file: 'limit.ts', find: '3', replace }],
-  detectors: [{ test: 'limit.test.ts' }],
-})
-
-class Repository {
-  directory = temporaryDirectory('long-run')
-  results = temporaryDirectory('results')
-  cache = temporaryDirectory('cache')
-
-  constructor(files) {
-    const filter = (path) => !/\.test\.(ts|mjs)$|node_modules$/.test(path)
-    for (const path of copied) cpSync(join(root, path), join(this.directory, path), { recursive: true, filter })
-    mkdirSync(join(this.directory, 'bench'))
-    symlinkSync(join(root, 'node_modules'), join(this.directory, 'node_modules'))
-    this.git('init')
-    this.commit('Start', {
-      '.gitignore': 'dist/\n.build/\n',
-      'scripts/prepare.mjs': 'export function prepare() {}',
-      'scripts/lib/release-archive.mjs': 'export function shareArchive() {}',
-      'test/system/sabotage/detectors.mjs': '',
-      'test/system/sabotage/mutants.mjs': `export const mutants = ${JSON.stringify([mutantOf('too low', '2'), mutantOf('too high', '4')])}`,
-      'src/limit.ts': 'export const limit = 3',
-      'src/limit.test.ts': "import { limit } from './limit.ts'\nif (limit < 3) throw new Error('too low')",
-      ...files,
-    })
-  }
-
-  git(...args) {
-    const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false'].flatMap((it) => ['-c', it])
-    runOrThrow('git', [...settings, ...args], { cwd: this.directory })
-  }
-
-  write(files) {
-    for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.directory, name)), { recursive: true })
-      writeFileSync(join(this.directory, name), text)
-    }
-  }
-
-  commit(message, files = {}) {
-    this.write(files)
-    this.git('add', '--all')
-    this.git('commit', '--allow-empty', '--no-verify', '--message', message)
-  }
-
-  /** `ended` waits for the output of the run's own process, which outlives a killed command. */
-  node(...args) {
-    const env = { ...process.env, NODE_TEST_CONTEXT: undefined, ODRADEK_LONG_RUN_RESULTS: this.results, XDG_CACHE_HOME: this.cache }
-    const child = spawn(process.execPath, args, { cwd: this.directory, env })
-    after(() => child.kill())
-    let output = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
-    return { child, ended: once(child, 'close').then(([status]) => ({ status, output })) }
-  }
-
-  start(minutes, ...words) {
-    return this.node('scripts/test.mjs', '--tier=full', '--minutes', String(minutes), ...words)
-  }
-
-  async expect(status, pattern, minutes, ...words) {
-    const result = await this.start(minutes, ...words).ended
-    assert.match(result.output, pattern)
-    assert.equal(result.status, status, result.output)
-    return result.output
-  }
-
-  outcomesOf(word) {
-    return readResults(this.results)
-      .filter((it) => it.check.includes(word))
-      .map((it) => it.outcome)
-  }
-}
 
 async function untilLines(path, count, signal) {
   while (!existsSync(path) || readFileSync(path, 'utf8').split('\n').length <= count) await sleep(20, undefined, { signal })
@@ -171,7 +94,35 @@ test('a failure prints its command, is not retried, and stays open until a commi
   // The mutant's pass depends on its own test, although tests do not count as code.
   repository.commit('Weaken the test', { 'src/limit.test.ts': '' })
   assert.ok((await gaps()).missing.includes('mutant: too low'))
-  await repository.expect(64, /No check has one of these words/, 5, 'no such word')
+  await repository.expect(64, /No check has "kublet" in its name/, 5, 'test/fails', 'kublet')
+})
+
+test('a mutant fails if it does not build, or if its test also fails without it', { timeout: 120_000 }, async () => {
+  const alwaysFails = { ...mutantOf('unproven', '2'), detectors: [{ test: 'fails.test.ts' }] }
+  const mutants = [mutantOf('does not build', '('), alwaysFails, mutantOf('too low', '2')]
+  const repository = new Repository({
+    'test/system/sabotage/mutants.mjs': `export const mutants = ${JSON.stringify(mutants)}`,
+    'src/fails.test.ts': "import './limit.ts'\nthrow new Error('a bug of the product')",
+  })
+  await repository.expect(1, /Mutants: 1 of 3 covered\n {2}Open failures: 2/, 5, 'mutant:')
+})
+
+test('a pass ends when a page changes that the test reads through a helper, and a skip fails in CI', { timeout: 120_000 }, async () => {
+  const repository = new Repository({
+    'docs/page.md': 'a',
+    'test/page.mjs': "export const page = 'docs/page.md'",
+    'test/follows.test.mjs': testFile("import './page.mjs'\ntest('follows', () => {})"),
+    'test/skips.test.mjs': testFile("test('compares', { skip: 'needs Java' }, () => {})"),
+  })
+  await repository.expect(0, /Test files: 1 of 2 covered/, 5, 'file:')
+  repository.commit('Change the page', { 'docs/page.md': 'b' })
+  await repository.expect(0, /Test files: 0 of 2 covered/, 0, 'file:')
+  repository.env.ODRADEK_REQUIRE_PEERS = '1'
+  await repository.expect(1, /Skips count as failures.*test\/skips.test.mjs/, 5, 'file:')
+})
+
+test('the command for state that leaks between seeds runs the earlier seeds in the same process', () => {
+  assert.equal(commandFor({ workload: 'mixed', quorum: 'kraft' }, 100, 98), 'npm run sim -- --kind cluster --from 98 --seeds 3 --jobs 1')
 })
 
 test('the distance to an earlier tree counts the changed lines of code', () => {

@@ -12,6 +12,7 @@ import { runJobsWithin } from '../../scripts/lib/test-jobs.mjs'
 import { parseTestFile, testFiles } from '../../scripts/lib/test-tiers.mjs'
 import { root, runOrThrow } from './peers.mjs'
 import { temporaryDirectory } from './processes.mjs'
+import { Repository, testFile } from './small-repository.mjs'
 
 test('a budget always includes the simulations and the tests of stored data and upgrades, and forgets no other file', () => {
   const files = testFiles().filter((file) => [...file.tiers, ...file.zooKeeperTiers].includes('integration'))
@@ -24,6 +25,19 @@ test('a budget always includes the simulations and the tests of stored data and 
   const [always, rest] = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' }).stdout.split('While time remains')
   for (const name of ['npm run check', 'simulations of src/sim', 'test/log/power-cut.test.mjs']) assert.ok(always.includes(name), name)
   assert.deepEqual(new Set(rest.match(/test\/\S+/g)), new Set(optional))
+})
+
+test('the failure of a file that could be left out fails the run, and a file that is left out does not', async () => {
+  const repository = new Repository({
+    'scripts/check.mjs': '',
+    'test/always.test.mjs': `// @always upgrades\n${testFile("test('passes', () => {})")}`,
+    'test/optional.test.mjs': testFile("test('counts', () => { throw new Error('one too few') })"),
+  })
+  const within = (minutes) => repository.node('scripts/test.mjs', '--tier=integration', '--minutes', minutes).ended
+  const [withTime, withoutTime] = [await within('5'), await within('0')]
+  assert.match(withTime.output, /2 passed, 1 failed/)
+  assert.match(withoutTime.output, /Not run, because the time ran out .*:\n {2}test\/optional.test.mjs\n\n2 passed, 0 failed/)
+  assert.deepEqual([withTime.status, withoutTime.status], [1, 0])
 })
 
 test('the other files run nearest first, and then in an order that the commit draws', () => {

@@ -2,8 +2,9 @@
 import { createHash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { isCode } from '../../../dist/sim/long-run/git-history.js'
 import { mutants } from '../../../test/system/sabotage/mutants.mjs'
-import { referencesOf } from '../file-references.mjs'
+import { isModule, referencesOf } from '../file-references.mjs'
 import { root } from '../paths.mjs'
 import { coreSimulations, workloads } from '../sim-workloads.mjs'
 import { newestNode } from '../simulation-node.mjs'
@@ -23,17 +24,31 @@ const weights = { mixed: 4 }
 const campaignTest = 'test/system/simulation/campaign.test.mjs'
 const mutantEstimateMs = 20_000
 
-/** Paths that are not files are left out. @param {string[]} paths @param {unknown} [definition] */
+const isFile = (path) => statSync(join(root, path), { throwIfNoEntry: false })?.isFile() ?? false
+
+/** @param {string[]} paths @param {unknown} [definition] */
 function fingerprintOf(paths, definition) {
   const hash = createHash('sha256').update(JSON.stringify([definition]))
-  for (const path of paths) {
-    if (statSync(join(root, path), { throwIfNoEntry: false })?.isFile()) hash.update(`\0${path}\0`).update(readFileSync(join(root, path)))
-  }
+  for (const path of paths.filter(isFile)) hash.update(`\0${path}\0`).update(readFileSync(join(root, path)))
   return hash.digest('hex').slice(0, 16)
 }
 
-/** A test file, and the modules and pages that it names. @param {string} path */
-const filesOfTest = (path) => [path, ...referencesOf(path, readFileSync(join(root, path), 'utf8'))]
+/** @type {Map<string, string[]>} */
+const referencesByPath = new Map()
+
+function referencesIn(path) {
+  if (!referencesByPath.has(path))
+    referencesByPath.set(path, isFile(path) ? referencesOf(path, readFileSync(join(root, path), 'utf8')) : [])
+  return referencesByPath.get(path)
+}
+
+/** A test file, the files that it names, and the pages and fixtures that its helpers name, because those do not count as code. */
+function filesOfTest(path) {
+  const isHelper = (it) => isModule(it) && (it.startsWith('test/') || it.endsWith('.test.ts'))
+  const reached = new Set([path])
+  for (const it of reached) if (isHelper(it)) for (const target of referencesIn(it)) reached.add(target)
+  return [...new Set([path, ...referencesIn(path), ...[...reached].filter((it) => !isCode(it))])]
+}
 
 /** @returns {Check[]} */
 function seedChecks() {

@@ -14,6 +14,7 @@ import { root, userCache } from '../paths.mjs'
  * @property {number} deadlineMs
  * @property {string[]} words
  * @property {boolean} isBackground
+ * @property {boolean} skipsFail
  * @property {number} [coresMax]
  */
 
@@ -60,7 +61,7 @@ function checkOut(copy, commit) {
 
 /**
  * Resolves with the exit status.
- * @param {{ minutes: number, revision?: string } & Pick<Order, 'words' | 'isBackground' | 'coresMax'>} options
+ * @param {{ minutes: number, revision?: string } & Pick<Order, 'words' | 'isBackground' | 'skipsFail' | 'coresMax'>} options
  */
 export function launchLongRun({ minutes, revision, ...options }) {
   const deadlineMs = Date.now() + minutes * 60_000

@@ -12,11 +12,13 @@ import { runJob } from '../test-jobs.mjs'
  * @typedef {import('./checks.mjs').Check} Check
  * @typedef {Pick<import('../../../src/sim/long-run/results.ts').Result, 'outcome' | 'ms' | 'seeds' | 'reason' | 'command'>} Verdict
  * @typedef {Verdict & { output?: string }} Finding `output` explains a failure, and is printed but not stored
- * @typedef {{ lane: import('../test-lanes.mjs').Lane, signal: AbortSignal }} Context
+ * @typedef {{ lane: import('../test-lanes.mjs').Lane, signal: AbortSignal, isBackground: boolean }} Context
  */
 
 /** Above the seeds that tests run. Ranges that start at random hardly ever overlap, so runs on several machines need not agree on them. */
 const newSeed = () => randomInt(1_000_000, 2_000_000_000)
+/** A file that hangs must fail before a nightly run ends. A run in the background may get no CPU time, and keeps the tier's longer limit. */
+const fileMsMax = 120 * 60_000
 const quoted = (text) => `'${text.replaceAll("'", "'\\''")}'`
 
 /** Runs new seeds for one slice, or until one fails. @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
@@ -31,7 +33,8 @@ async function runSlice({ simulation }, { signal }) {
       return
     }
     const reason = `seed ${seed}: ${failure.rule}`
-    failures.push({ outcome: 'failed', ms: cpuMs, reason, command: commandFor(simulation, seed), output: failure.description })
+    const command = commandFor(simulation, seed, failure.rule === 'determinism' ? passed.seeds.from : seed)
+    failures.push({ outcome: 'failed', ms: cpuMs, reason, command, output: failure.description })
   }
   await runSeeds({ dist, ...simulation }, take, onResult, { signal, isLowPriority: true })
   return passed.seeds.count === 0 ? failures : [passed, ...failures]
@@ -43,11 +46,11 @@ let cleanBundle
 /** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
 async function runMutantCheck({ mutant }, { signal }) {
   cleanBundle ??= bundle(null)
-  const { outcome, why, wallMs: ms } = await runMutant(mutant, await cleanBundle, { signal, isLowPriority: true })
+  const { outcome, why, isTooSlow, wallMs: ms } = await runMutant(mutant, await cleanBundle, { signal, isLowPriority: true })
   if (signal.aborted) return [{ outcome: 'stopped', ms }]
   if (outcome === 'killed') return [{ outcome: 'passed', ms }]
   const command = `npm run sabotage -- --only ${quoted(mutant.name)}`
-  return [{ outcome: outcome === 'inconclusive' ? 'skipped' : 'failed', ms, reason: `${outcome}: ${why}`, command }]
+  return [{ outcome: isTooSlow ? 'skipped' : 'failed', ms, reason: `${outcome}: ${why}`, command }]
 }
 
 /** @param {import('../test-jobs.mjs').JobResult[]} results @param {string} command @returns {Finding} */
@@ -65,14 +68,17 @@ function findingOfJobs(results, command) {
 }
 
 /** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
-async function runFile({ file, jobs }, { lane, signal }) {
+async function runFile({ file, jobs }, { lane, signal, isBackground }) {
   const isOverZooKeeper = jobs[0].env.ODRADEK_QUORUM === 'zookeeper'
   const missing = isOverZooKeeper ? missingTool('zookeeper') : undefined
   if (missing !== undefined) return [{ outcome: 'skipped', ms: 0, reason: missing }]
 
   const seed = newSeed()
   const results = []
-  for (const job of jobs) results.push(await runJob({ ...job, env: { ...job.env, ODRADEK_PROPERTY_SEED: `${seed}` } }, lane, { signal }))
+  for (const job of jobs) {
+    const env = { ...job.env, ODRADEK_PROPERTY_SEED: `${seed}` }
+    results.push(await runJob({ ...job, env, timeoutMs: isBackground ? undefined : fileMsMax }, lane, { signal }))
+  }
   return [findingOfJobs(results, `ODRADEK_PROPERTY_SEED=${seed} npm run test:full -- ${file.path}`)]
 }
 

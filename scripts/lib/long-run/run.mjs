@@ -62,6 +62,7 @@ class LongRun {
     this.results.push(result)
   }
 
+  /** Resolves with the paths of the files that skipped a test. */
   async run() {
     // Both block this process, so they cannot wait until checks with time limits are running.
     if (this.coverage().some((it) => it.check.kind === 'file' && isDue(it, this))) {
@@ -70,11 +71,15 @@ class LongRun {
     }
     const machine = thisMachine()
     const lanes = lanesOf({ ...machine, cores: Math.min(machine.cores, this.order.coresMax ?? Infinity) })
+    const skippedFiles = []
     await runInOrder(this.jobs(), lanes, async ({ check }, lane) => {
-      const findings = this.signal.aborted ? [] : await runCheck(check, { lane, signal: this.signal })
+      const context = { lane, signal: this.signal, isBackground: this.order.isBackground }
+      const findings = this.signal.aborted ? [] : await runCheck(check, context)
       for (const finding of findings) this.record(check, finding)
+      if (check.kind === 'file' && findings.some((it) => it.outcome === 'skipped')) skippedFiles.push(check.file.path)
       this.running.splice(this.running.indexOf(check.name), 1)
     })
+    return skippedFiles
   }
 }
 
@@ -83,11 +88,12 @@ export async function longRun(order, signal) {
   const checks = checksOf(order.words)
   // On a busy machine, tests with real processes would fail their time limits.
   const allowed = checks.filter((check) => !order.isBackground || (check.jobs?.[0].isSimulation ?? true))
-  if (allowed.length === 0) {
-    console.error(`No check${order.isBackground ? ' that can run in the background' : ''} has one of these words in its name.`)
+  const unknown = order.words.find((word) => !allowed.some(({ name }) => name.includes(word)))
+  if (unknown !== undefined) {
+    console.error(`No check${order.isBackground ? ' that can run in the background' : ''} has ${JSON.stringify(unknown)} in its name.`)
     return 64
   }
-  if (Date.now() < order.deadlineMs) await new LongRun(order, allowed, signal).run()
+  const skippedFiles = Date.now() < order.deadlineMs ? await new LongRun(order, allowed, signal).run() : []
 
   // Other runs may have added results meanwhile.
   const directory = resultsDirectory(process.env)
@@ -96,5 +102,7 @@ export async function longRun(order, signal) {
   const openFailures = openFailuresOf(results, history)
   console.log(`\nLong runs of commit ${order.commit.slice(0, 8)}, from ${directory}`)
   console.log(describeCoverage(coverageOf(checks, results, history), openFailures).join('\n'))
-  return openFailures.length === 0 ? 0 : 1
+  const hasFatalSkips = order.skipsFail && skippedFiles.length > 0
+  if (hasFatalSkips) console.log(`\nSkips count as failures (ODRADEK_REQUIRE_PEERS=1): ${skippedFiles.join(', ')}`)
+  return openFailures.length === 0 && !hasFatalSkips ? 0 : 1
 }

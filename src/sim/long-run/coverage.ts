@@ -32,6 +32,8 @@ export interface CheckCoverage {
   /** Those of `passes` that ran on other code. */
   readonly carriedPasses: readonly Result[]
   readonly openFailures: readonly Result[]
+  /** The attempts on the same code and files that ran out of time. Others may have had a hang that is now fixed. */
+  readonly stops: readonly Result[]
   /** All its results, whether or not they count, oldest first. */
   readonly results: readonly Result[]
 }
@@ -51,12 +53,12 @@ function shareOf(check: Check, passes: readonly Result[], carriedPasses: readonl
 }
 
 function coverageOfCheck(check: Check, results: readonly Result[], history: History): CheckCoverage {
-  const passes = results.filter(
-    (it) => it.outcome === 'passed' && it.fingerprint === check.fingerprint && history.changedLinesSince(it.tree) <= changedLinesMax,
-  )
+  const onSameFiles = results.filter((it) => it.fingerprint === check.fingerprint)
+  const passes = onSameFiles.filter((it) => it.outcome === 'passed' && history.changedLinesSince(it.tree) <= changedLinesMax)
+  const stops = onSameFiles.filter((it) => it.outcome === 'stopped' && history.changedLinesSince(it.tree) === 0)
   const carriedPasses = passes.filter((it) => history.changedLinesSince(it.tree) > 0)
   const share = shareOf(check, passes, carriedPasses)
-  return { check, share, passes, carriedPasses, openFailures: openFailuresOf(results, history), results }
+  return { check, share, passes, carriedPasses, openFailures: openFailuresOf(results, history), stops, results }
 }
 
 export function coverageOf(checks: readonly Check[], results: readonly Result[], history: History): CheckCoverage[] {

@@ -6,7 +6,9 @@ import type { Result } from './results.ts'
 /** Each comparison starts git, and older trees are too far away in any case. */
 const treesComparedMax = 50
 /** A change to one of these affects only the checks that have it in their fingerprint. */
-const notCode = ['*.md', '*.png', '*.gif', '*.svg', '*.test.ts', '*.test.mjs', 'test/system/sabotage/mutants/']
+const notCode = /\.(md|png|gif|svg|test\.ts|test\.mjs)$|^test\/system\/sabotage\/mutants\//
+
+export const isCode = (path: string): boolean => !notCode.test(path)
 
 /** Null if git fails. */
 function git(repository: string, ...args: string[]): string | null {
@@ -16,12 +18,12 @@ function git(repository: string, ...args: string[]): string | null {
 
 /** A change without lines, as to a binary file or a mode, has no known size. */
 function countChangedLines(repository: string, tree: string, commit: string): number {
-  const paths = notCode.map((pattern) => `:(exclude)${pattern}`)
-  const table = git(repository, 'diff-tree', '-r', '--numstat', '--end-of-options', tree, commit, '--', ...paths)
+  const table = git(repository, 'diff-tree', '-r', '--numstat', '-z', '--end-of-options', tree, commit, '--')
   if (table === null) return Infinity
   let total = 0
-  for (const row of table.split('\n').slice(0, -1)) {
-    const [added, deleted] = row.split('\t')
+  for (const row of table.split('\0').slice(0, -1)) {
+    const [added, deleted, path = ''] = row.split('\t')
+    if (!isCode(path)) continue
     const lines = Number(added) + Number(deleted)
     total += lines > 0 ? lines : Infinity
   }

@@ -61,8 +61,10 @@ test('a file starts only if more time remains than it is known to need', () => {
     const stored = results.map((fields) => resultOf(check, { tree: 'Infinity', ...fields }))
     return next([check], stored, { remainingMs: minutes * minuteMs }) !== null
   }
-  const stopped = { outcome: 'stopped', ms: 20 * minuteMs } as const
+  const stopped = { outcome: 'stopped', ms: 20 * minuteMs, tree: '0' } as const
   assert.deepEqual([startsWith(1), startsWith(3)], [false, true])
   assert.deepEqual([startsWith(20, stopped), startsWith(21, stopped)], [false, true])
-  assert.deepEqual([startsWith(4, stopped, { ms: 5 * minuteMs }), startsWith(6, stopped, { ms: 5 * minuteMs })], [false, true])
+  assert.deepEqual([startsWith(4, { ms: 5 * minuteMs }), startsWith(6, { ms: 5 * minuteMs })], [false, true])
+  // A commit may have fixed a hang.
+  assert.deepEqual([startsWith(6, { ...stopped, tree: '1' }), startsWith(6, { ...stopped, fingerprint: 'other' })], [true, true])
 })

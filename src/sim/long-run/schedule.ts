@@ -17,11 +17,10 @@ export interface RunState {
 }
 
 /** The time that a mutant or test file is expected to need. A workload can stop after any seed. */
-export function expectedMs({ check, results }: CheckCoverage): Millis {
+export function expectedMs({ check, results, stops }: CheckCoverage): Millis {
   if (check.kind === 'seeds') return 0
-  const lastPassAt = results.findLastIndex((it) => it.outcome === 'passed')
-  const stoppedSince = results.slice(lastPassAt + 1).filter((it) => it.outcome === 'stopped')
-  return Math.max(results[lastPassAt]?.ms ?? check.estimateMs, ...stoppedSince.map((it) => it.ms))
+  const lastPass = results.findLast((it) => it.outcome === 'passed')
+  return Math.max(lastPass?.ms ?? check.estimateMs, ...stops.map((it) => it.ms))
 }
 
 /** A check that has failed is never repeated, because a pass would not disprove the failure. Workloads continue beyond their minimum. */

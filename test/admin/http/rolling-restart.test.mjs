@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 20
 // A rolling restart as a StatefulSet performs it: the only input is the readiness endpoint. The load comes from KafkaJS.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @alone brokers compare their latencies
 // @seconds 40
 // Slow disks and links on real processes. The test asserts states; `npm run outages` measures the times. Skipped unless run as root.

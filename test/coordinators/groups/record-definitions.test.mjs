@@ -1,4 +1,5 @@
 // @tier integration
+// @always stored data
 // Compares every record schema of __consumer_offsets and __share_group_state with the definition in Kafka's jars.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // @seconds 20
 // The chart's guard with its own rights on a real API server. The brokers run as processes, and the test reports the pods' status.
 import assert from 'node:assert/strict'

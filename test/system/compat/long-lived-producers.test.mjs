@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @needs little-cpu
 // @seconds 20
 // One idempotent producer of each client library keeps producing while its topic is re-created, emptied and moved to another leader,

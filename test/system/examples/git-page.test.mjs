@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always upgrades
 // @needs npm-registry
 // @seconds 170
 // Follows docs/operations/deploy-from-git.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the sshd of the

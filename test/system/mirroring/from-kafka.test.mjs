@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 // @seconds 80
 // Failover and promotion with Apache Kafka as the source.
 import assert from 'node:assert/strict'

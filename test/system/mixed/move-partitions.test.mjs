@@ -1,4 +1,5 @@
 // @tier integration
+// @always lost records
 // @seconds 50
 // An Odradek broker joins a Kafka cluster, and the CLI moves every partition to it and back, under groups of all four types and
 // transactions. The tests are the steps of one scenario, and share a cluster.

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always stored data
 // @seconds 15
 // The commands of the backup guide. Each section builds on the backups of the earlier ones.
 import assert from 'node:assert/strict'

@@ -9,24 +9,23 @@ const testMsMax = 180_000
 const hangFactor = 5
 
 /**
- * @typedef {{ outcome: 'killed' | 'survived' | 'stale' | 'broken' | 'inconclusive', found: object | null, why: string, wallMs: number }}
- * Result
- * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too, or is too slow to prove a hang.
+ * @typedef {{ outcome: 'killed' | 'survived' | 'stale' | 'broken' | 'inconclusive', found: object | null, why: string, wallMs: number,
+ * isTooSlow?: boolean }} Result
+ * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too, or `isTooSlow` to prove a hang.
  * @typedef {{ signal?: AbortSignal, isLowPriority?: boolean }} Options after `signal`, the result means nothing
  */
 
 /** @param {Options} options @returns {Promise<Result>} */
 export async function runMutant(mutant, clean, options = {}) {
-  let program = ''
   try {
-    program = await bundle(mutant)
+    const program = await bundle(mutant)
+    const simulations = mutant.detectors.filter(({ test }) => test === undefined)
+    const result = simulations.length === 0 ? survivedSoFar : await bySimulations(program, clean, simulations, options)
+    return result.outcome === 'survived' ? await byTests(mutant, result, options) : result
   } catch (error) {
     const isStale = String(error).includes('stale mutant')
     return { outcome: isStale ? 'stale' : 'broken', found: null, why: String(error).split('\n')[0], wallMs: 0 }
   }
-  const simulations = mutant.detectors.filter(({ test }) => test === undefined)
-  const result = simulations.length === 0 ? survivedSoFar : await bySimulations(program, clean, simulations, options)
-  return result.outcome === 'survived' ? byTests(mutant, result, options) : result
 }
 
 const survivedSoFar = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
@@ -36,12 +35,14 @@ export async function bySimulations(program, clean, detectors, { limitMs = seedM
   const result = await run(program, clean, detectors, { limitMs, ...options })
   const { died, hasTimedOut, last, tried, wallMs } = result
   if (died === undefined) return verdict(result)
-  if (last === null) return { outcome: hasTimedOut ? 'inconclusive' : 'broken', found: null, why: died, wallMs }
+  if (last === null) return { outcome: hasTimedOut ? 'inconclusive' : 'broken', found: null, why: died, wallMs, isTooSlow: hasTimedOut }
   const { simulation, overrides, seed } = last
   const found = { simulation, overrides, seed, tried, rule: hasTimedOut ? 'hang' : 'crash', line: died }
   const control = await run(clean, clean, [{ simulation, overrides, from: seed, seeds: 1 }], { limitMs, ...options })
-  const doubt = control.died ?? control.found?.line ?? (hasTimedOut ? slowness(control.wallMs, limitMs) : null)
-  if (doubt !== null) return { outcome: 'inconclusive', found, why: `${simulation}, seed ${seed}: ${doubt}`, wallMs }
+  const failure = control.died ?? control.found?.line ?? null
+  const doubt = failure ?? (hasTimedOut ? slowness(control.wallMs, limitMs) : null)
+  const isTooSlow = failure === null || control.hasTimedOut
+  if (doubt !== null) return { outcome: 'inconclusive', found, why: `${simulation}, seed ${seed}: ${doubt}`, wallMs, isTooSlow }
   return { outcome: 'killed', found, why: '', wallMs }
 }
 
@@ -62,7 +63,8 @@ async function byTests(mutant, result, options) {
     const control = await runTest(await bundleTest(null, test), options)
     const doubt = control.failure ?? (hasTimedOut ? slowness(control.testMs, testMsMax) : null)
     const found = { simulation: test.replace(/\.test\.ts$/, ''), seed: 0, tried: 0, rule: failure, line: failure }
-    if (doubt !== null) return { outcome: 'inconclusive', found, why: `${test}: ${doubt}`, wallMs }
+    const isTooSlow = control.failure === null || control.hasTimedOut
+    if (doubt !== null) return { outcome: 'inconclusive', found, why: `${test}: ${doubt}`, wallMs, isTooSlow }
     return { outcome: 'killed', found, why: '', wallMs }
   }
   return { ...result, wallMs }

@@ -1,4 +1,5 @@
 // @tier integration, full
+// @always lost records
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
