@@ -2,6 +2,7 @@ import { StoreError } from '../../base/object-store.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
+import { type OffsetRange, overlaps } from '../../log/remote/damage.ts'
 import { type ClosedSegment, SegmentGoneError } from '../../log/segment-export.ts'
 import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import { mayOutliveLeader } from '../replicas/lost-records.ts'
@@ -81,11 +82,21 @@ export class RebuildCheck {
   private async compare(local: ClosedSegment, { storedUntil, isUnchanged }: Progress): Promise<boolean> {
     const { hosted, listing, context } = this.tiered
     const from = Math.max(storedUntil, hosted.log.localLogStartOffset, impliedLogStart(listing.contents.logStarts, hosted.log))
+    if (from >= local.endOffset) return true
     try {
-      return from >= local.endOffset || (await context.comparisons.run(() => isStored(this.tiered, local, from, isUnchanged)))
+      await this.recheckDamage({ startOffset: from, endOffset: local.endOffset })
+      return await context.comparisons.run(() => isStored(this.tiered, local, from, isUnchanged))
     } catch (error) {
       if ((error instanceof StoreError && error.problem === 'archived') || isDamage(error)) return false
       throw error
+    }
+  }
+
+  /** A replica outside the ISR writes no markers, so no leader reads its corrupt segments again. Only its downloads may have been corrupt. */
+  private async recheckDamage(range: OffsetRange): Promise<void> {
+    const { damage, context } = this.tiered
+    for (const { segment } of damage.view.unrepaired) {
+      if (overlaps(segment, range)) await context.comparisons.run(() => damage.check(segment))
     }
   }
 

@@ -388,6 +388,18 @@ test('a rebuild sets nothing aside if the damage ends within seconds', async () 
   assert.ok(!events.has('records-set-aside'))
 })
 
+test("a rebuild sets nothing aside if only the follower's first downloads were corrupt", async () => {
+  const { world, bucket, configure, until, follower, isInSync, events } = await setUpRebuild()
+  await configure('local.retention.ms', '-2')
+  await configure('remote.log.copy.disable', 'true')
+  bucket.fault = ({ node, key }) => (node === follower && key.endsWith('.log') ? { wrongByteAt: 0.99 } : null)
+  world.start(follower)
+  await until(() => events.has('remote-segment-damaged'))
+  bucket.fault = () => null
+  await until(isInSync)
+  assert.ok(!events.has('records-set-aside'))
+})
+
 test('a rebuild waits for each damaged segment separately', async () => {
   const { world, bucket, configure, until, keys, follower, isInSync, events } = await setUpRebuild(2)
   await configure('local.retention.ms', '-2')

@@ -60,4 +60,11 @@ export const tieredStorageMutants = [
     ],
     detectors: [{ test: 'broker/tiered-storage/remote-log-manager.test.ts' }],
   },
+  {
+    name: 'a rebuild trusts an earlier corrupt download',
+    history: 'Found by simulation: the follower never read the intact segment again, and set its records aside for an operator',
+    rule: 'D-3',
+    edits: [{ file: 'broker/tiered-storage/rebuild-check.ts', find: 'overlaps(segment, range)', replace: 'false' }],
+    detectors: [{ test: 'broker/tiered-storage/remote-log-manager.test.ts' }],
+  },
 ]
