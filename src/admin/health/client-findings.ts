@@ -32,7 +32,7 @@ const wordings: Readonly<Record<ClientFinding['kind'], Wording>> = {
   },
   'share-records-lost': (_broker, subject, place) => {
     const [count, ...groupId] = subject.split(' ')
-    return `Share group ${quoted(groupId.join(' '))} has lost up to ${Number(count)} unfinished record(s)${place} to retention or DeleteRecords. Send them again, and raise the topic's retention.`
+    return `Share group ${quoted(groupId.join(' '))} has lost up to ${Number(count)} unfinished record(s)${place} to retention, DeleteRecords or an unclean election. Send them again, and check the topic's retention.`
   },
 }
 

@@ -107,7 +107,7 @@ export class LostOffsets {
     loss.count += offsetCount(ranges)
     loss.lastAt = clock.mono()
     if (loss.logLimiterOf('lost').admit(loss.lastAt)) {
-      const message = `Retention or DeleteRecords removed up to ${offsetCount(ranges)} record(s) of ${hosted.name}, from offset ${first.firstOffset} on, before share group ${quoted(groupId)} finished them (${loss.count} in total). Raise the topic's retention.`
+      const message = `Retention, DeleteRecords or an unclean election removed up to ${offsetCount(ranges)} record(s) of ${hosted.name}, from offset ${first.firstOffset} on, before share group ${quoted(groupId)} finished them (${loss.count} in total). Check the topic's retention.`
       log.write('warn', 'share-records-lost', message, { groupId })
     }
     return loss

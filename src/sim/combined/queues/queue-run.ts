@@ -373,6 +373,7 @@ export class QueueRun {
       await primary.stop(leader)
       checker.forgetJobs(copiedAt)
       ;[leader, follower] = [follower, leader]
+      primary.isReturningUncleanly = left < elections
       await primary.start([leader])
       await primary.elect('unclean', leader)
       if (this.workers.length === 0) this.startWorkers()
@@ -382,6 +383,7 @@ export class QueueRun {
     await primary.start()
     await primary.untilInSync()
     checker.keepsOutcomes = true
+    primary.isReturningUncleanly = false
   }
 
   /** The site fails with its application. Its copy has everything from before `copiedAt`, and no job from `missingFrom` on. */
@@ -442,7 +444,7 @@ export class QueueRun {
       })
     }
     const { waiting, delayed, running, archiving, lost } = await primary.command('queue describe', (it) => describeQueue(it, queueName))
-    const counts = { waiting, delayed, running, archiving, lost }
+    const counts = { waiting, delayed, running, archiving, lost: primary.hasReportedLoss ? 0 : lost }
     const isIdle = Object.values(counts).every((it) => it === 0)
     checkRule(isIdle, 'J-1', () => `all jobs are finished, but the queue reports ${JSON.stringify(counts)}`)
   }

@@ -15,6 +15,9 @@ export class Site {
   readonly name: string
   readonly world: ClusterWorld
   readonly nodes: Nodes
+  /** The next leader may have deleted its own records at the offsets of unfinished jobs. It lacks those jobs, and rightly reports them. */
+  isReturningUncleanly = false
+  hasReportedLoss = false
   private readonly context: QueueContext
   private readonly usedNodes = new Set<NodeId>([1])
 
@@ -29,7 +32,7 @@ export class Site {
       properties: siteProperties,
       onLine: (line) => {
         eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
-        if (line.event === 'share-records-lost') context.fail(new Violation('J-2', `${name} reports a loss: ${line.message}`))
+        if (line.event === 'share-records-lost') this.onLossReported(line.message)
       },
     })
     this.nodes = new Nodes(this.world, networkFaults, eventLog, [], new CorruptionTracker(this.world))
@@ -99,5 +102,10 @@ export class Site {
 
   private until(goal: string, isDone: () => boolean): Promise<void> {
     return eventually(this.world, 'REP-15', () => (isDone() ? null : `${this.name} still waits for ${goal}`))
+  }
+
+  private onLossReported(message: string): void {
+    this.hasReportedLoss = true
+    if (!this.isReturningUncleanly) this.context.fail(new Violation('J-2', `${this.name} reports a loss: ${message}`))
   }
 }
