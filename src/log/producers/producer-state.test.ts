@@ -66,6 +66,22 @@ test('producer state survives a crash, a clean restart and a truncation', async 
   assert.equal(send(clean, 0, 150), 'appended 150-150')
 })
 
+test('a truncation to the wrap-around of a sequence keeps the producer, also after another truncation or a restart', async () => {
+  for (const earlier of ['truncation', 'restart']) {
+    const world = new LogWorld()
+    let log = await world.open()
+    send(log, 0, sequenceMax)
+    for (let sequence = 0; sequence < (earlier === 'restart' ? 1 : 5); sequence++) send(log, 0, sequence)
+    if (earlier === 'truncation') log.truncateTo(3)
+    else {
+      await log.close()
+      log = await world.open({ cleanShutdown: true })
+    }
+    log.truncateTo(1)
+    assert.equal(send(log, 0, sequenceMax), 'duplicate 0-0', earlier)
+  }
+})
+
 test('idle producers expire', async () => {
   const world = new LogWorld()
   const log = await world.open({ producerIdExpirationMs: 1000 })

@@ -86,6 +86,8 @@ export class ProducerState {
   private open = new OpenTransactions()
   /** Null until the state includes a transactional producer. */
   private unreplicated: UnreplicatedChanges | null = null
+  /** The offset of the last load or truncation. An entry with an earlier batch may have lost older ones, however few it holds. */
+  private appliedFrom: Offset = 0
   private expirationMs: number
   private readonly budget: ProducerBudget | undefined
 
@@ -127,6 +129,7 @@ export class ProducerState {
   /** Replaces the state with `entries`, the state just before `offset`. Without a budget, it leaves out those that have expired at `now`. */
   load(entries: Iterable<ProducerEntry>, offset: Offset, now: Timestamp): void {
     this.entries = new Map()
+    this.appliedFrom = offset
     this.budget?.recount(this)
     const seenAt = this.budget?.now()
     for (const stored of entries) {
@@ -142,6 +145,7 @@ export class ProducerState {
 
   clear(): void {
     this.entries.clear()
+    this.appliedFrom = 0
     this.open = new OpenTransactions()
     this.unreplicated = null
     this.budget?.recount(this)
@@ -201,13 +205,14 @@ export class ProducerState {
       const kept = entry.batches.filter((batch) => batch.lastOffset < offset)
       if (kept.length === entry.batches.length) continue
       const last = kept.at(-1)
-      if (last === undefined && !hasAllBatches(entry)) return false
+      if (last === undefined && !hasAllBatches(entry, this.appliedFrom)) return false
       changed.push({ ...entry, batches: kept, lastTimestamp: last?.timestamp ?? -1 })
     }
     for (const entry of changed) {
       if (entry.batches.length === 0) this.entries.delete(entry.producerId)
       else this.entries.set(entry.producerId, entry)
     }
+    this.appliedFrom = offset
     this.budget?.recount(this)
     return true
   }
@@ -287,10 +292,11 @@ function isTransactional(entry: ProducerEntry): boolean {
   return entry.coordinatorEpoch >= 0 || entry.currentTxnFirstOffset >= 0
 }
 
-/** Whether the entry holds every batch that the producer has ever appended to the partition. */
-function hasAllBatches({ epoch, batches }: ProducerEntry): boolean {
+/** Whether the entry holds every batch that the producer has ever appended to the partition. Sequence 0 alone also follows a wrap-around. */
+function hasAllBatches({ epoch, batches }: ProducerEntry, appliedFrom: Offset): boolean {
   const [first] = batches
-  return epoch === 0 && batches.length < producerBatchesMax && first !== undefined && firstSequence(first) === 0
+  if (first === undefined || first.lastOffset < appliedFrom) return false
+  return epoch === 0 && batches.length < producerBatchesMax && firstSequence(first) === 0
 }
 
 /** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */

@@ -255,4 +255,11 @@ export const storageMutants = [
     ],
     detectors: compaction,
   },
+  {
+    name: 'a truncation takes the wrap-around of a sequence for the first batch of its producer',
+    history: 'Found by simulation: the replica forgot the producer, and would append a retry of its last batch again',
+    rule: 'REP-12',
+    edits: [{ file: 'log/producers/producer-state.ts', find: ' || first.lastOffset < appliedFrom', replace: '' }],
+    detectors: [{ test: 'log/producers/producer-state.test.ts' }],
+  },
 ]
