@@ -17,6 +17,7 @@ const retryBackoff: Backoff = { firstMs: 100, maxMs: 1_000 }
 /**
  * Routes the requests for one partition as Kafka's Java client does with its default settings. It refreshes its metadata only after an
  * error, and from a connected broker if there is one. It ignores leader hints (KIP-951), as older clients do.
+ * If it can connect to no broker of its metadata, it returns to its bootstrap servers (KIP-899).
  */
 export class DefaultClient {
   readonly name: string
@@ -27,6 +28,8 @@ export class DefaultClient {
   private readonly prng: Prng
   private readonly peers = new Map<NodeId, Peer>()
   private readonly usedAt = new Map<NodeId, Millis>()
+  /** The brokers to which a connection attempt has failed since the latest metadata. */
+  private readonly unreachable = new Set<NodeId>()
   /** The brokers of the latest metadata; at first, one bootstrap broker. */
   private brokers: readonly NodeId[]
   private leader: NodeId = -1
@@ -65,6 +68,7 @@ export class DefaultClient {
   }
 
   private async refreshMetadata(): Promise<void> {
+    if (this.brokers.every((id) => this.unreachable.has(id))) this.brokers = [...this.context.world.nodes.keys()]
     const source = this.leastLoadedBroker()
     this.state = `waiting for metadata from node ${source}`
     const body = { topics: [{ name: this.context.topic }], allowAutoTopicCreation: false }
@@ -73,6 +77,7 @@ export class DefaultClient {
     if (this.leaderEpoch < 0) this.close()
     if (brokers.length === 0) return
     this.brokers = brokers.map((it) => it.nodeId)
+    this.unreachable.clear()
     const found = topics[0]?.partitions.find((it) => it.partitionIndex === this.partition)
     if (found === undefined) this.leader = -1
     else if (found.leaderEpoch < 0 || found.leaderEpoch >= this.leaderEpoch) this.leader = found.leaderId
@@ -91,8 +96,8 @@ export class DefaultClient {
 
   private use(id: NodeId): Peer {
     const { world } = this.context
-    const peer =
-      this.peers.get(id) ?? new Peer(world.clientPorts(this.name), { ...world.endpoint(id), ...connectionDefaults, clientId: this.name })
+    const options = { ...world.endpoint(id), ...connectionDefaults, clientId: this.name, onDialFailed: () => void this.unreachable.add(id) }
+    const peer = this.peers.get(id) ?? new Peer(world.clientPorts(this.name), options)
     this.peers.set(id, peer)
     this.usedAt.set(id, world.clock.mono())
     return peer

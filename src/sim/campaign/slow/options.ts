@@ -20,6 +20,7 @@ const delaysMs = {
 } as const
 
 const zookeeperSessionMs: Millis = 6_000
+const realLongAppendBytes = 16_777_216
 
 export type SlowPart = keyof typeof delaysMs
 
@@ -39,7 +40,7 @@ export interface SlowFaultOptions {
   readonly controllers: number
 }
 
-export function slowWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<CampaignOptions> {
+export function slowWorkloadOf({ seed, ensemble, longAppendBytes }: CampaignOptions): Partial<CampaignOptions> {
   const prng = new Prng(seed + 41_000_041)
   const nodes = prng.pick([3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 7])
   const part = prng.pick(['metadataDisk', 'disk', 'link', 'loss', 'cpu'] as const)
@@ -61,6 +62,8 @@ export function slowWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<Cam
     slow,
     // With `flush.messages=1`, every write waits for the slow disk.
     durable: part === 'disk' && prng.chance(0.5),
+    // A pause can begin in every write. The limits count delays, and do not allow for appends in steps of a few bytes.
+    longAppendBytes: part === 'cpu' ? realLongAppendBytes : longAppendBytes,
     ensemble: ensemble === null ? null : { ...ensemble, servers: 3, sessionMs: zookeeperSessionMs, tickMs: 2_000, faults: [] },
   }
 }

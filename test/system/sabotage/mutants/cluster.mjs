@@ -219,4 +219,11 @@ export const clusterMutants = [
     edits: [{ file: 'sim/campaign/boundary-settings.ts', find: 'Number(value) < minInsyncReplicas', replace: 'false' }],
     detectors: [{ test: 'sim/campaign/boundary-settings.test.ts' }],
   },
+  {
+    name: 'the simulated Java client never returns to its bootstrap servers',
+    history: 'A false alarm of the cluster simulation: the client knew only the broker that was unfenced, and that broker then crashed',
+    rule: 'LIVE-3',
+    edits: [{ file: 'sim/campaign/partial/default-client.ts', find: 'this.unreachable.has(id)', replace: 'false' }],
+    detectors: [{ test: 'sim/campaign/partial/default-client.test.ts' }],
+  },
 ]
