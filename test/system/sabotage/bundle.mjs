@@ -50,9 +50,15 @@ export function bundle(mutant) {
   return bundled(mutant, join(directory, 'detectors.mjs'), 'detectors.mjs')
 }
 
-/** Bundles one test file of src/. */
+/** Mutants that run at the same time share these files, so each is written once. */
+const cleanTests = new Map()
+
+/** Bundles one test file of src/. The bundle's name contains that of the file, which a test may expect in a stack trace. */
 export function bundleTest(mutant, test) {
-  return bundled(mutant, join(root, 'src', test), `${test.replaceAll(/[^a-z]+/g, '-')}.mjs`)
+  const write = () => bundled(mutant, join(root, 'src', test), `${test.replaceAll('/', '-')}.mjs`)
+  if (mutant !== null) return write()
+  if (!cleanTests.has(test)) cleanTests.set(test, write())
+  return cleanTests.get(test)
 }
 
 async function bundled(mutant, entry, file) {
