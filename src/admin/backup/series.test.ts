@@ -273,3 +273,15 @@ test('a series of only schemas, or only settings, notices a rebuilt cluster', as
     assert.equal(isWorse(await at.take('', content)), false)
   }
 })
+
+test('a rebuilt cluster is compared with the lost one, although an empty cluster had its id before', async () => {
+  for (const text of ['', 'a3:1']) {
+    const at = new Timer()
+    const first = await at.take('a1:10')
+    await at.take('', {}, {}, { clusterId: 'spare' })
+    const good = await at.take('a2:20', {}, restored(first, 'a'))
+    const rebuilt = await at.take(text, {}, {}, { clusterId: 'spare' })
+    assert.equal(rebuilt.worseThan?.[0]?.id, good.id)
+    assert.equal(await at.selected(), good.id)
+  }
+})

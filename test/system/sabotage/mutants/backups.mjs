@@ -76,4 +76,11 @@ export const backupMutants = [
     edits: [{ file: 'admin/backup/retention.ts', find: '!reach.has(copy) &&', replace: 'false &&' }],
     detectors: [timer('recreatedTopic')],
   },
+  {
+    name: 'an old backup without topics is the standard for a rebuilt cluster with the same id',
+    history: 'Found by simulation: the backup of the empty cluster counted as good, and a restore took it and reported success',
+    rule: 'B-8',
+    edits: [{ file: 'admin/backup/series.ts', find: ' && own.topicCount > 0', replace: '' }],
+    detectors: [{ test: 'admin/backup/series.test.ts' }],
+  },
 ]
