@@ -51,17 +51,22 @@ test('metadata.log.max.snapshot.interval.ms=0 disables time-based snapshots', as
   await assert.rejects(world.until(() => snapshotsOf(world).length > 0, 61_000))
 })
 
-test('no snapshot is written while a batch is partly replayed', async () => {
-  const clock = new ManualClock()
+/** The quorum has committed up to offset 7. `written` has the end offset of each snapshot. */
+function withDueSnapshot(replayed: ConstructorParameters<typeof ControllerSnapshots>[3]) {
   const written: number[] = []
   const quorum = {
     bytesSinceSnapshot: 100,
     highWatermark: 7,
     writeSnapshot: (endOffset: number) => Promise.resolve(void written.push(endOffset)),
   } as unknown as MetadataQuorum
-  const replayed = { image: new ClusterImage(), isFullyReplayed: false, appliedOffset: 7, committedOffset: 7 }
   const config = { metadataLogMaxRecordBytesBetweenSnapshots: 10, metadataLogMaxSnapshotIntervalMs: 0 }
-  const snapshots = new ControllerSnapshots({ clock, log: { write: () => {} } }, config, quorum, replayed)
+  const snapshots = new ControllerSnapshots({ clock: new ManualClock(), log: { write: () => {} } }, config, quorum, replayed)
+  return { snapshots, written }
+}
+
+test('no snapshot is written while a batch is partly replayed', async () => {
+  const replayed = { image: new ClusterImage(), isFullyReplayed: false, appliedOffset: 7, committedOffset: 7 }
+  const { snapshots, written } = withDueSnapshot(replayed)
   snapshots.onCommitted()
   assert.deepEqual(written, [])
   replayed.isFullyReplayed = true
@@ -73,16 +78,9 @@ test('no snapshot is written while a batch is partly replayed', async () => {
 })
 
 test('a snapshot that is due between two batches that were committed together waits for the second', () => {
-  const written: number[] = []
-  const quorum = {
-    bytesSinceSnapshot: 100,
-    highWatermark: 7,
-    writeSnapshot: (endOffset: number) => Promise.resolve(void written.push(endOffset)),
-  } as unknown as MetadataQuorum
   // The active controller replayed both batches when it appended them. The quorum has delivered only the first, which ends at offset 5.
   const replayed = { image: new ClusterImage(), isFullyReplayed: true, appliedOffset: 7, committedOffset: 5 }
-  const config = { metadataLogMaxRecordBytesBetweenSnapshots: 10, metadataLogMaxSnapshotIntervalMs: 0 }
-  const snapshots = new ControllerSnapshots({ clock: new ManualClock(), log: { write: () => {} } }, config, quorum, replayed)
+  const { snapshots, written } = withDueSnapshot(replayed)
   snapshots.onCommitted()
   assert.deepEqual(written, [])
   replayed.committedOffset = 7

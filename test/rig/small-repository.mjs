@@ -11,7 +11,16 @@ import { temporaryDirectory } from './processes.mjs'
 
 const { readResults } = await load('sim/long-run/results.js')
 
-const copied = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts', 'src/sim/long-run', 'test/rig', 'test/system/sabotage']
+const copied = [
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'scripts',
+  'src/base/shell-quoted.ts',
+  'src/sim/long-run',
+  'test/rig',
+  'test/system/sabotage',
+]
 export const testFile = (body) => `// @tier integration, full\nimport { test } from 'node:test'\nimport * as fs from 'node:fs'\n${body}\n`
 export const mutantOf = (name, replace) => ({
   name,

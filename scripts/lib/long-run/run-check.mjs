@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto'
 import { missingTool } from '../../../test/rig/peers.mjs'
 import { bundle } from '../../../test/system/sabotage/bundle.mjs'
 import { runMutant } from '../../../test/system/sabotage/run-mutant.mjs'
+import { shellQuoted } from '../../../dist/base/shell-quoted.js'
 import { sliceMs } from '../../../dist/sim/long-run/schedule.js'
 import { dist } from '../paths.mjs'
 import { commandFor, runSeeds } from '../sim-seeds.mjs'
@@ -19,7 +20,6 @@ import { runJob } from '../test-jobs.mjs'
 const newSeed = () => randomInt(1_000_000, 2_000_000_000)
 /** A file that hangs must fail before a nightly run ends. A run in the background may get no CPU time, and keeps the tier's longer limit. */
 const fileMsMax = 120 * 60_000
-const quoted = (text) => `'${text.replaceAll("'", "'\\''")}'`
 
 /** Runs new seeds for one slice, or until one fails. @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
 async function runSlice({ simulation }, { signal }) {
@@ -40,16 +40,12 @@ async function runSlice({ simulation }, { signal }) {
   return passed.seeds.count === 0 ? failures : [passed, ...failures]
 }
 
-/** @type {Promise<string> | undefined} */
-let cleanBundle
-
 /** @param {Check} check @param {Context} context @returns {Promise<Finding[]>} */
 async function runMutantCheck({ mutant }, { signal }) {
-  cleanBundle ??= bundle(null)
-  const { outcome, why, isTooSlow, wallMs: ms } = await runMutant(mutant, await cleanBundle, { signal, isLowPriority: true })
+  const { outcome, why, isTooSlow, wallMs: ms } = await runMutant(mutant, await bundle(null), { signal, isLowPriority: true })
   if (signal.aborted) return [{ outcome: 'stopped', ms }]
   if (outcome === 'killed') return [{ outcome: 'passed', ms }]
-  const command = `npm run sabotage -- --only ${quoted(mutant.name)}`
+  const command = `npm run sabotage -- --only ${shellQuoted(mutant.name)}`
   return [{ outcome: isTooSlow ? 'skipped' : 'failed', ms, reason: `${outcome}: ${why}`, command }]
 }
 

@@ -50,18 +50,21 @@ export function bundle(mutant) {
   return bundled(mutant, join(directory, 'detectors.mjs'), 'detectors.mjs')
 }
 
-/** Mutants that run at the same time share these files, so each is written once. */
-const cleanTests = new Map()
-
 /** Bundles one test file of src/. The bundle's name contains that of the file, which a test may expect in a stack trace. */
 export function bundleTest(mutant, test) {
-  const write = () => bundled(mutant, join(root, 'src', test), `${test.replaceAll('/', '-')}.mjs`)
-  if (mutant !== null) return write()
-  if (!cleanTests.has(test)) cleanTests.set(test, write())
-  return cleanTests.get(test)
+  return bundled(mutant, join(root, 'src', test), `${test.replaceAll('/', '-')}.mjs`)
 }
 
-async function bundled(mutant, entry, file) {
+/** Mutants that run at the same time share the bundles of the unmodified product, so each is written once. */
+const cleanBundles = new Map()
+
+function bundled(mutant, entry, file) {
+  if (mutant !== null) return writeBundle(mutant, entry, file)
+  if (!cleanBundles.has(file)) cleanBundles.set(file, writeBundle(null, entry, file))
+  return cleanBundles.get(file)
+}
+
+async function writeBundle(mutant, entry, file) {
   const name = mutant === null ? 'clean' : mutant.name.replaceAll(/[^a-z0-9]+/gi, '-')
   const outfile = join(root, '.build', 'sabotage', name, file)
   await mkdir(dirname(outfile), { recursive: true })

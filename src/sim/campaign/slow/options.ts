@@ -1,5 +1,6 @@
 import { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
+import { longAppendDefaults } from '../../../broker/replicas/long-appends.ts'
 import type { CampaignOptions } from '../options.ts'
 import { defaultClientsOnly } from '../partial/options.ts'
 
@@ -20,7 +21,6 @@ const delaysMs = {
 } as const
 
 const zookeeperSessionMs: Millis = 6_000
-const realLongAppendBytes = 16_777_216
 
 export type SlowPart = keyof typeof delaysMs
 
@@ -63,7 +63,7 @@ export function slowWorkloadOf({ seed, ensemble, longAppendBytes }: CampaignOpti
     // With `flush.messages=1`, every write waits for the slow disk.
     durable: part === 'disk' && prng.chance(0.5),
     // A pause can begin in every write. The limits count delays, and do not allow for appends in steps of a few bytes.
-    longAppendBytes: part === 'cpu' ? realLongAppendBytes : longAppendBytes,
+    longAppendBytes: part === 'cpu' ? longAppendDefaults.fromBytes : longAppendBytes,
     ensemble: ensemble === null ? null : { ...ensemble, servers: 3, sessionMs: zookeeperSessionMs, tickMs: 2_000, faults: [] },
   }
 }
