@@ -20,7 +20,7 @@ if (order.isBackground) lowerPriority()
 Object.assign(process.env, { ODRADEK_TIER: 'full', ...tiers.full })
 
 const end = new AbortController()
-setTimeout(() => end.abort(), order.deadlineMs - Date.now()).unref()
+setTimeout(() => end.abort(), Math.max(0, order.deadlineMs - Date.now())).unref()
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => end.abort())
 // The last results are stored even if the terminal has closed.
 process.stdout.on('error', () => end.abort())
