@@ -47,6 +47,7 @@ test('a voter whose address has another disk is named, with the remedy', () => {
     ['voter-replaced 2', 'voter-replaced 3'],
   )
   assert.match(problems.map((it) => it.message).join('\n'), /quorum remove 2.*\n.*second cluster/)
+  for (const { message } of problems) assert.match(message, /Mount its original volume/)
 })
 
 test('a degraded broker is named once and fails the check, whether it is demoted or not', () => {

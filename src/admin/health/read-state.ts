@@ -13,10 +13,11 @@ import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { type BrokerLogs, describeLogs } from '../log-dirs.ts'
 import { describeMirrors, type MirrorsDescription } from '../mirrors/describe-mirrors.ts'
-import { describeQuorum, type QuorumDescription, type QuorumReplica, quorumType } from '../quorum.ts'
+import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics, nameOf } from '../topics.ts'
-import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState, type VoterState } from './cluster-state.ts'
+import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
+import { voterState } from './voter-state.ts'
 import { readMetadataConflict } from './conflict-findings.ts'
 import { readDataSettings } from './setting-drift.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
@@ -227,13 +228,4 @@ export async function readQuorum(client: AdminClient): Promise<QuorumState> {
     if (!hasCode(error, 'NOT_CONTROLLER')) throw error
     return { kind: 'unavailable' }
   }
-}
-
-function voterState(
-  { replacedVoters = [], observers }: QuorumDescription,
-  { id, isCaughtUp, lastCaughtUpAgoMs }: QuorumReplica,
-): VoterState {
-  if (!replacedVoters.includes(id)) return { id, isCaughtUp, lastCaughtUpAgoMs }
-  const replacedBy = observers.some((it) => it.id === id && it.isCaughtUp) ? 'observer' : 'stranger'
-  return { id, isCaughtUp: false, lastCaughtUpAgoMs, replacedBy }
 }

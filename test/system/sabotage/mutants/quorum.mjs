@@ -376,4 +376,17 @@ export const quorumMutants = [
     edits: [{ file: 'metadata/quorum/raft-node.ts', find: 'isRoundingError ? 1 : delayMs', replace: 'delayMs' }],
     detectors: [{ test: 'metadata/quorum/raft-node.test.ts' }],
   },
+  {
+    name: 'health takes a removed disk for the successor of a voter',
+    history: 'Found by a runbook test: the leader lists the removed disk as a caught-up observer, so health does not name a second cluster',
+    rule: 'RAFT-17',
+    edits: [
+      {
+        file: 'admin/health/voter-state.ts',
+        find: ' && (observer.lastFetchAgoMs ?? Infinity) < (voter.lastFetchAgoMs ?? Infinity)',
+        replace: '',
+      },
+    ],
+    detectors: [{ test: 'admin/health/voter-state.test.ts' }],
+  },
 ]
