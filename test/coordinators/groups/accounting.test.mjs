@@ -7,13 +7,13 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, until } from '../../rig/cluster.mjs'
+import { startCluster } from '../../rig/cluster.mjs'
 import { Java } from '../../rig/java.mjs'
 import { without } from '../../rig/peers.mjs'
 import { WorkloadHistory } from './workload-history.mjs'
 import { coordinatorOf, readOffsets } from '../../rig/raw-groups.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
-import { fastBrokerProperties, MemberProcess, nowMicros, protocols } from './workload.mjs'
+import { fastBrokerProperties, MemberProcess, nowMicros, protocols, untilHistory } from './workload.mjs'
 
 const partitions = [0, 1, 2, 3, 4, 5]
 const intervalMs = runsAllVariants ? 10 : 100
@@ -71,19 +71,26 @@ class Workload {
     return found
   }
 
-  /** Waits until these members share all partitions and each has committed. @param {...string} names */
-  async shared(...names) {
+  /**
+   * Waits until these members share all partitions, and each has committed all of its own. No member is then fetching committed offsets. A
+   * Java member of the consumer protocol that is paused and fenced during that fetch throws UnknownMemberIdException from poll(), as it
+   * does with Kafka.
+   * @param {string} step the preceding event @param {...string} names
+   */
+  async shared(step, ...names) {
     const began = nowMicros()
-    await until(
-      `${names.join(', ')} share the partitions of ${this.topic} and commit (now ${JSON.stringify([...this.history.currentOwners(this.group)])})`,
-      () => {
-        const holding = this.history.currentOwners(this.group)
-        const all = [...holding.values()].flat()
-        if (all.length !== partitions.length || new Set(all).size !== all.length) return false
-        if ([...holding.keys()].some((name) => !names.includes(name)) || holding.size !== names.length) return false
-        return names.every((name) => this.history.hasCommittedSince(name, began))
-      },
-      { timeoutMs: settleTimeoutMs },
+    const isShared = () => {
+      const holding = this.history.currentOwners(this.group)
+      const all = [...holding.values()].flat()
+      if (all.length !== partitions.length || new Set(all).size !== all.length) return false
+      if ([...holding.keys()].some((name) => !names.includes(name)) || holding.size !== names.length) return false
+      return names.every((name) => this.history.hasCommittedAllSince(name, began))
+    }
+    await untilHistory(
+      this.history,
+      `${names.join(', ')} share the partitions of ${this.topic} and commit, after ${step}`,
+      isShared,
+      settleTimeoutMs,
     )
   }
 
@@ -110,10 +117,11 @@ class Workload {
     assert.deepEqual(errors, {})
     assert.equal(acknowledged, sent)
     const produced = Object.fromEntries(partitions.map((partition) => [partition, sent / partitions.length]))
-    await until(
+    await untilHistory(
+      this.history,
       'all records are consumed and committed',
       () => partitions.every((partition) => this.history.highestCommitted(this.group, partition) === produced[partition]),
-      { timeoutMs: settleTimeoutMs },
+      settleTimeoutMs,
     )
     return produced
   }
@@ -148,25 +156,25 @@ describe('a consume-and-commit workload under faults', { skip: without('java') }
         await load.start()
         load.watch()
         await load.join('anna', 'bert')
-        await load.shared('anna', 'bert')
+        await load.shared('the first join', 'anna', 'bert')
         await load.join(...others)
-        await load.shared('anna', 'bert', ...others)
+        await load.shared('the other joins', 'anna', 'bert', ...others)
         await load.process('bert').kill()
         await load.join('carl')
-        await load.shared('anna', 'carl', ...others)
+        await load.shared('bert was killed and carl joined', 'anna', 'carl', ...others)
         load.process('carl').pause()
-        await load.shared('anna', ...others)
+        await load.shared('carl was paused', 'anna', ...others)
         if (runsAllVariants) await sleep(sessionMs)
         load.process('carl').resume()
-        await load.shared('anna', 'carl', ...others)
+        await load.shared('carl was resumed', 'anna', 'carl', ...others)
         const coordinator = await coordinatorOf(cluster, load.group)
         cluster.signal(coordinator, 'SIGKILL')
         await coordinator.waitDown()
-        await load.shared('anna', 'carl', ...others)
+        await load.shared('the coordinator was killed', 'anna', 'carl', ...others)
         await coordinator.restart()
-        await load.shared('anna', 'carl', ...others)
+        await load.shared('the coordinator restarted', 'anna', 'carl', ...others)
         await load.process('anna').close()
-        await load.shared('carl', ...others)
+        await load.shared('anna left', 'carl', ...others)
         const produced = await load.drain()
         for (const name of ['carl', ...others]) await load.process(name).close()
         const read = await readOffsets(cluster, load.group, load.topic, partitions)

@@ -26,7 +26,7 @@ import {
   readOffsets,
 } from '../../rig/raw-groups.mjs'
 import { WorkloadHistory } from './workload-history.mjs'
-import { MemberProcess, nowMicros } from './workload.mjs'
+import { MemberProcess, nowMicros, untilHistory } from './workload.mjs'
 
 export const requestTimeoutMs = 1000
 export const rawTimeoutMs = 250
@@ -233,7 +233,7 @@ export class CoordinatedGroups {
     }
     for (const raw of this.raws) await raw.start()
     await this.advanceEpochs()
-    await until('the Java members share the partitions', () => this.isBalanced(), { timeoutMs: resumeTimeoutMs })
+    await untilHistory(this.history, 'the Java members share the partitions', () => this.isBalanced(), resumeTimeoutMs)
     await this.cluster.waitInSync('__consumer_offsets')
     await this.resumed(nowMicros())
     await sleep(quietMs)
@@ -278,9 +278,8 @@ export class CoordinatedGroups {
   /** Waits until every member has an acknowledged commit that it sent after `micros`. @param {number} micros */
   async resumed(micros) {
     const names = Object.keys(this.groups).flatMap((kind) => this.names(kind))
-    await until('all members commit again', () => names.every((name) => this.history.hasCommittedSince(name, micros)), {
-      timeoutMs: resumeTimeoutMs,
-    })
+    const haveCommitted = () => names.every((name) => this.history.hasCommittedSince(name, micros))
+    await untilHistory(this.history, 'all members commit again', haveCommitted, resumeTimeoutMs)
   }
 
   /**

@@ -161,6 +161,12 @@ export class WorkloadHistory {
     return found
   }
 
+  /** The current owners in all groups, for an error message. */
+  describeOwners() {
+    const groups = new Set([...this.members.values()].map((it) => it.group))
+    return `the owners are ${JSON.stringify([...groups].flatMap((group) => [...this.currentOwners(group)]))}`
+  }
+
   /** A group's acknowledged commits, in order of acknowledgement. @param {string} group */
   acknowledged(group) {
     return [...this.commits.values()].filter((it) => it.group === group && it.end !== Infinity).sort((a, b) => a.end - b.end)
@@ -169,6 +175,17 @@ export class WorkloadHistory {
   /** Whether a commit that the member sent after `micros` was acknowledged. @param {string} member @param {number} micros */
   hasCommittedSince(member, micros) {
     return (this.latest.get(member)?.begin ?? 0) > micros
+  }
+
+  /**
+   * Whether the member's last acknowledged commit was sent after `micros`, and covers each partition that the member now owns.
+   * @param {string} member @param {number} micros
+   */
+  hasCommittedAllSince(member, micros) {
+    const commit = this.latest.get(member)
+    if (commit === undefined || commit.begin <= micros) return false
+    const owned = this.ownerships.filter((it) => it.member === member && it.how === 'held')
+    return owned.every(({ partition, begin }) => partition in commit.offsets && commit.begin > begin)
   }
 
   /** The highest acknowledged offset. @param {string} group @param {number} partition */

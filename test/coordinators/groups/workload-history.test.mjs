@@ -48,6 +48,14 @@ describe('the workload checker', () => {
     assert.equal(it.repeated('g'), 0)
   })
 
+  test('counts a partition as committed only by a commit that was sent after its assignment', () => {
+    const hasCommittedAll = (...events) => historyOf(assigned('a', 10), ...events.flat()).hasCommittedAllSince('a', 11)
+    assert.equal(hasCommittedAll(committed('a', 12, 13, 5)), true)
+    assert.equal(hasCommittedAll(committed('a', 11, 13, 5)), false)
+    assert.equal(hasCommittedAll(assigned('a', 12, 2, [1]), committed('a', 13, 14, 5)), false)
+    assert.equal(hasCommittedAll(committed('a', 12, 13, 5), released('lost', 'a', 14), assigned('a', 15, 2)), false)
+  })
+
   test('detects two owners at once', () => {
     assertViolation(/assigned to b at 15 while a had it/, assigned('a', 10), assigned('b', 15, 2))
     assertViolation(/assigned to b at 15 while a had it/, assigned('a', 10), assigned('b', 15, 2), released('revoked', 'a', 20))

@@ -32,6 +32,21 @@ export const protocols = {
   consumer: { 'group.protocol': 'consumer', 'max.poll.interval.ms': '10000' },
 }
 
+/**
+ * Waits for a condition on the history, and fails as soon as a member reports a problem. The error has the state at the time of the failure.
+ * @param {import('./workload-history.mjs').WorkloadHistory} history @param {string} what @param {() => boolean} holds
+ * @param {number} timeoutMs
+ */
+export async function untilHistory(history, what, holds, timeoutMs) {
+  try {
+    await until(what, () => history.problems.length > 0 || holds(), { timeoutMs })
+  } catch (error) {
+    throw new Error(`${/** @type {Error} */ (error).message}; ${history.describeOwners()}`, { cause: error })
+  }
+  if (history.problems.length > 0)
+    throw new Error(`${history.problems.join('; ')} while waiting until: ${what}; ${history.describeOwners()}`)
+}
+
 const jvmStartMs = 120_000
 const jvm = ['java', '-Xmx96m', ...shortLivedJvm, ...classArchiveFlags]
 
@@ -72,15 +87,15 @@ export class MemberProcess {
 
   /** Waits until all members have started, so that slow JVM start-up does not count against the group's timeouts. */
   begun() {
-    return until(`${this.names.join(', ')} have started`, () => this.names.every((name) => this.history.hasBegun(name)), {
-      timeoutMs: jvmStartMs,
-    })
+    const haveBegun = () => this.names.every((name) => this.history.hasBegun(name))
+    return untilHistory(this.history, `${this.names.join(', ')} have started`, haveBegun, jvmStartMs)
   }
 
   /** Closes the members, which leave their groups. */
   async close(timeoutMs = 30_000) {
     for (const name of this.names) this.stdin.write(`${JSON.stringify({ close: name })}\n`)
-    await until(`${this.names.join(', ')} have left`, () => this.names.every((name) => this.history.hasEnded(name)), { timeoutMs })
+    const haveEnded = () => this.names.every((name) => this.history.hasEnded(name))
+    await untilHistory(this.history, `${this.names.join(', ')} have left`, haveEnded, timeoutMs)
     await this.end()
   }
 
