@@ -72,6 +72,7 @@ const BROKER_ORDER = [
   'scheduling',
   'metadata',
   'channels',
+  'retention',
   'client-state',
   'context',
   'listeners',

@@ -110,6 +110,7 @@ export class BrokerNode {
     parts.queueMonitor.stop()
     parts.timerProgress.stop()
     parts.context.clusterClock.stop()
+    parts.context.retention.stop()
     await parts.logDirs.stop()
     parts.context.links.stop()
     parts.verifierChannel.close()
@@ -141,8 +142,10 @@ export class BrokerNode {
     this.parts.shares.skipTime(ms)
     await this.parts.transactions.skipTime(ms)
     await this.parts.groups.skipTime(ms)
-    await this.parts.shareRetention.run()
-    await this.parts.logDirs.runTimedTasks()
+    await this.parts.context.retention.assumingSession(async () => {
+      await this.parts.shareRetention.run()
+      await this.parts.logDirs.runTimedTasks()
+    })
     this.tiering?.wake()
   }
 

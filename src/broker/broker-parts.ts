@@ -63,6 +63,8 @@ import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
 import { AuditTrail } from '../network/server/audit/audit-trail.ts'
 import { MoverHost, type MoverModule } from './timers/mover-host.ts'
+import { isUnfenced } from './metadata/registration.ts'
+import { RetentionAgreement } from './retention/retention-agreement.ts'
 import { PeerChanges } from './channels/peer-changes.ts'
 
 /** The most that one partition may use of the memory for log tails (the caches of recent batches). */
@@ -93,6 +95,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     onOffline: (path, error): void => logDirs.onOffline(path, error),
     onCorruption: (topic, partition, error): void => hosted.onCorruption(topic, partition, error),
     hasSession: (): boolean => metadata.hasSession,
+    isUnfenced: (): boolean => isUnfenced(view.image, config.nodeId, metadata.lifecycle.brokerEpoch),
   })
   const { ports, view, settings, wakeQueue, clientState } = context
   const { clock } = ports
@@ -178,6 +181,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const groups = new GroupCoordinator({
     ...ports,
     clientState,
+    retention: context.retention,
     persister,
     get site() {
       return view.site
@@ -274,7 +278,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   }
 }
 
-type ContextEvents = Parameters<typeof openDirectories>[3] & { readonly hasSession: () => boolean }
+type ContextEvents = Parameters<typeof openDirectories>[3] & { readonly hasSession: () => boolean; readonly isUnfenced: () => boolean }
 
 function createContext(
   ports: Ports,
@@ -316,10 +320,12 @@ function createContext(
     new BrokerChannel({ ports: brokerPorts, view, links: { watch: (_id, _ms, it) => it, onUnreachable() {} } }, 'broker')
   const peers = () => [...view.image.brokers.all()].filter((it) => !it.fenced && it.id !== config.nodeId).map((it) => it.id)
   const clusterClock = new ClusterClock({ ports: brokerPorts, channel: openChannel(), peers })
+  const isCurrent = (): boolean => events.hasSession() && events.isUnfenced()
   return {
     ports: brokerPorts,
     links,
     clusterClock,
+    retention: new RetentionAgreement({ ports, view, settings, channel: openChannel(), isCurrent }),
     config,
     options,
     identity,

@@ -135,6 +135,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
       lost: parts.lostShareOffsets,
     }),
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
+    describeRetention: (request) => parts.context.retention.describe(request),
     describeAuditTrail: describeAuditTrailHandler(ports, view, parts.context.audit),
     describeTls: describeTlsHandler(ports, view),
     listConnections: listConnectionsHandler(ports.clock, () => parts.listeners.connections()),

@@ -60,6 +60,9 @@ export const dataSettings: readonly DataSetting[] = [
   ...brokerKeys.map((name): DataSetting => ({ keys: [name], effectIn: (properties) => brokerEffect(properties, name) })),
 ]
 
+/** Clocks decide on deletions too. Brokers whose clocks are further apart than this are reported. */
+export const clockToleranceMs = 30_000
+
 export const dataSettingKeys: readonly string[] = dataSettings.flatMap((it) => it.keys)
 
 /** The key that decides the setting, with its value: `log.retention.hours=168`. */

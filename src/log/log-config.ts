@@ -34,6 +34,17 @@ export interface LogConfig extends TopicTiering {
   readonly isTieringSwitchedOff?: boolean
 }
 
+/** The limits of retention; -1 is unlimited. */
+export type SegmentLimits = Pick<LogConfig, 'retentionMs' | 'retentionBytes'>
+
+/** The limits of compaction. */
+export type CompactionLimits = Pick<LogConfig, 'minCompactionLagMs' | 'deleteRetentionMs'>
+
+/** `retention.ms` and `retention.bytes` apply only if `cleanup.policy` includes `delete`. */
+export function segmentLimitsOf({ cleanupDelete, retentionMs, retentionBytes }: LogConfig): SegmentLimits {
+  return cleanupDelete ? { retentionMs, retentionBytes } : { retentionMs: -1, retentionBytes: -1 }
+}
+
 export type CompressionSetting = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
 const hourMs = 3_600_000

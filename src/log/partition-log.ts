@@ -22,7 +22,7 @@ import type { Corruption } from './corrupt-ranges.ts'
 import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
 import { LocalLog } from './local-log.ts'
-import type { LogConfig } from './log-config.ts'
+import { type LogConfig, type SegmentLimits, segmentLimitsOf } from './log-config.ts'
 import type { LogPrefix } from './log-prefix.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
 import type {
@@ -448,18 +448,18 @@ export class PartitionLog {
    * Deletes the oldest segments while they are below the high watermark and breach retention.ms, retention.bytes or the log start offset
    * (UnifiedLog.deleteOldSegments). The active segment is rolled before it is deleted. Returns the number of segments deleted.
    */
-  deleteOldSegments(highWatermark: Offset, now: Timestamp): number {
+  deleteOldSegments(highWatermark: Offset, now: Timestamp, limits = segmentLimitsOf(this.config)): number {
     const { local } = this
     return local.guarded(() => {
       let deleted = 0
-      let excessBytes = local.sizeBytes - local.config.retentionBytes
+      let excessBytes = local.sizeBytes - limits.retentionBytes
       for (;;) {
         const oldest = local.segments[0]
         // Apache Kafka's cleaner leaves empty segments. They are deleted together with the next non-empty one.
         const nonEmpty = local.segments.find((segment) => segment.size > 0)
         if (oldest === undefined || nonEmpty === undefined) break
         if (local.segmentEnd(0) > highWatermark) break
-        if (!this.breachesRetention(nonEmpty, excessBytes, now)) break
+        if (!this.breachesRetention(nonEmpty, excessBytes, now, limits)) break
         if (local.segments.length === 1) local.roll(local.logEndOffset, now)
         excessBytes -= oldest.size
         local.deleteOldestSegment()
@@ -472,20 +472,19 @@ export class PartitionLog {
   }
 
   /** Whether only its uncommitted records keep retention from deleting the oldest segment. */
-  isRetentionBlocked(highWatermark: Offset, now: Timestamp): boolean {
+  isRetentionBlocked(highWatermark: Offset, now: Timestamp, limits = segmentLimitsOf(this.config)): boolean {
     const { local } = this
     const [oldest] = local.segments
     if (oldest === undefined || oldest.size === 0 || local.segmentEnd(0) <= highWatermark) return false
-    return local.guarded(() => this.breachesRetention(oldest, local.sizeBytes - local.config.retentionBytes, now))
+    return local.guarded(() => this.breachesRetention(oldest, local.sizeBytes - limits.retentionBytes, now, limits))
   }
 
-  private breachesRetention(segment: Segment, excessBytes: number, now: Timestamp): boolean {
-    const { config } = this
+  private breachesRetention(segment: Segment, excessBytes: number, now: Timestamp, limits: SegmentLimits): boolean {
     if (this.local.segmentEnd(0) <= this.logStartOffset) return true
     // Retention of a tiered log must count its remote segments, so tiered storage applies it.
-    if (!config.cleanupDelete || config.remoteStorageEnable) return false
-    if (config.retentionBytes >= 0 && excessBytes >= segment.size) return true
-    return config.retentionMs >= 0 && now - segment.retentionTimestamp() > config.retentionMs
+    if (this.config.remoteStorageEnable) return false
+    if (limits.retentionBytes >= 0 && excessBytes >= segment.size) return true
+    return limits.retentionMs >= 0 && now - segment.retentionTimestamp() > limits.retentionMs
   }
 
   /** The segments before the active one that hold records, oldest first. */

@@ -80,6 +80,7 @@ import { describeAuditTrailRequest, describeAuditTrailResponse } from './message
 import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
 import { describeReleaseRequest, describeReleaseResponse } from './messages/describe-release.ts'
 import { listConnectionsRequest, listConnectionsResponse } from './messages/list-connections.ts'
+import { describeRetentionRequest, describeRetentionResponse } from './messages/describe-retention.ts'
 import { recordBackupRequest, recordBackupResponse } from './messages/record-backup.ts'
 import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
@@ -394,6 +395,7 @@ export const apis = {
   }),
   importScramUsers: api(importScramUsersRequest, importScramUsersResponse, 'forwarded', altersCluster),
   recordBackup: api(recordBackupRequest, recordBackupResponse, 'forwarded', { cluster: onCluster('ALTER_CONFIGS') }),
+  describeRetention: api(describeRetentionRequest, describeRetentionResponse, 'broker', betweenNodes),
   acquireSharePermits: api(acquireSharePermitsRequest, acquireSharePermitsResponse, 'broker', betweenNodes),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const

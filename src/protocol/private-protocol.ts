@@ -641,4 +641,5 @@ export const privateApis: Readonly<Record<string, Description>> = {
   ExportScramUsers: { sender: 'tool', meaning: 'Returns the stored keys of all SCRAM users to a super user, for a backup.' },
   ImportScramUsers: { sender: 'tool', meaning: 'Creates SCRAM users from stored keys. It changes no user that exists.' },
   RecordBackup: { sender: 'tool', meaning: 'Records the last good backup at a location, or forgets the location.' },
+  DescribeRetention: { sender: 'broker', meaning: "Returns a broker's clock and retention limits, so that replicas agree on deletions." },
 }

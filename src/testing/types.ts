@@ -520,6 +520,7 @@ export type KafkaApiName =
   | 'ExportScramUsers'
   | 'ImportScramUsers'
   | 'RecordBackup'
+  | 'DescribeRetention'
   | 'AcquireSharePermits'
 
 /** The errors of Kafka's protocol. */

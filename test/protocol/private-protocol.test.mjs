@@ -27,6 +27,7 @@ const pinnedKeys = {
   DescribeTls: 20_164,
   DescribeSharePartitions: 20_088,
   ListShareGroupTopics: 20_089,
+  DescribeRetention: 20_204,
   ListConnections: 20_190,
   DescribeRelease: 20_191,
   DescribeAuditTrail: 20_192,

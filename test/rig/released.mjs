@@ -16,6 +16,7 @@ export const releases = {
   '0.4.0': '73750198',
   '0.5.0': '46baac4b',
   '0.6.0': 'cbaace2f',
+  '0.7.0': '2d5772c3',
 }
 
 /** An option of tar. Nothing runs the unit tests of a release, so they need no compiling. */

@@ -7,6 +7,7 @@
 export const testsByFile = {
   'src/broker/replication/follower-progress.ts': ['src/broker/replication/follower-progress.test.ts'],
   'src/broker/replication/truncation.ts': ['src/broker/replication/truncation.test.ts'],
+  'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],
   'src/broker/tiered-storage/topics/stored-offsets.ts': ['src/broker/tiered-storage/topics/stored-offsets.test.ts'],
   'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/unclean-recovery.test.ts'],
 }

@@ -7,6 +7,7 @@ import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
 import type { MetadataConflict } from '../../metadata/timeline.ts'
+import type { ClockOffset } from './clock-drift.ts'
 import type { MirrorHealth } from './mirror-findings.ts'
 import type { BrokerConfigs } from './setting-drift.ts'
 
@@ -73,6 +74,7 @@ export interface HealthState extends ClusterState {
   readonly controllerReport?: HealthReport | null
   readonly blockedRepairs?: readonly BlockedRepair[]
   readonly dataSettings?: BrokerConfigs
+  readonly clocks?: readonly ClockOffset[]
   readonly mirrors?: MirrorHealth
   readonly metadataConflict?: MetadataConflict | null
   /** `min.insync.replicas` by topic. */

@@ -5,6 +5,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
 import { backupWarnings } from './backup-findings.ts'
 import { clientFindings } from './client-findings.ts'
+import { clockWarnings } from './clock-drift.ts'
 import {
   type BrokerState,
   furtherBrokers,
@@ -99,6 +100,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...nodeFindings(state, { isWarning: true }, problemKinds),
       ...maintenanceWarnings(state),
       ...settingDrift(state.dataSettings ?? new Map()).map((it) => problem('settings-differ', it.nodes, `${it.message} ${driftRemedy}`)),
+      ...clockWarnings(state.clocks ?? []),
       ...certificates.filter((it) => it.kind === 'certificate-expiring'),
       ...disks.filter((it) => it.kind === 'disk-nearly-full'),
       ...clients.warnings,

@@ -47,6 +47,7 @@ export const problemKinds = [
   'remote-upload-lag',
   'backup-overdue',
   'settings-differ',
+  'clocks-differ',
   'recovery-in-progress',
   'other',
 ] as const

@@ -19,6 +19,7 @@ import { describeTopics, nameOf } from '../topics.ts'
 import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
 import { voterState } from './voter-state.ts'
 import { readMetadataConflict } from './conflict-findings.ts'
+import { readClocks } from './clock-drift.ts'
 import { readDataSettings } from './setting-drift.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
 
@@ -87,7 +88,10 @@ export async function readRollState(client: AdminClient): Promise<HealthState> {
 export async function readFullHealthState(client: AdminClient) {
   const state = await readHealthState(client)
   const up = state.brokers.filter(isUp).map((it) => it.id)
-  return { ...state, mirrors: await readMirrors(client), dataSettings: await readDataSettings(client, up.length > 1 ? up : []) }
+  const compared = up.length > 1 ? up : []
+  const mirrors = await readMirrors(client)
+  const [dataSettings, clocks] = await Promise.all([readDataSettings(client, compared), readClocks(client, compared)])
+  return { ...state, mirrors, dataSettings, clocks }
 }
 
 /** Empty if the cluster does not support mirroring, if the user may not describe it, or after a failure that the broker probes report. */

@@ -3,12 +3,10 @@ import type { Millis, Timestamp } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { latestTimestamp } from '../../network/client/offsets.ts'
-import { apis } from '../../protocol/apis.ts'
-import { brokerTimeField } from '../../protocol/queues/queue-fields.ts'
 import { type RetryNow, retryNowKey, retryNowText } from '../../protocol/queues/retry-now.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { briefWait } from '../brief-wait.ts'
 import { liveBrokers } from '../broker-settings.ts'
+import { readBrokerTime } from '../broker-time.ts'
 import { describeSharePartitions } from '../groups/share-partitions.ts'
 import { offsetsAt } from '../loss/stored-records.ts'
 import { changeConfigs } from '../propagation.ts'
@@ -62,10 +60,9 @@ export async function retryNow(client: AdminClient, name: string): Promise<Retri
 
 /** The lower median, as in `ClusterClock.earliest`, which dates failures and releases jobs. The caller's clock may be wrong. */
 async function clusterTime(client: AdminClient): Promise<Timestamp> {
-  const request = { includeClusterAuthorizedOperations: false, ...brokerTimeField.write({ now: 0 }) }
   const brokers = await liveBrokers(client)
-  const outcomes = await Promise.allSettled(brokers.map((id) => client.toBroker(id, apis.describeCluster, request, briefWait(client))))
-  const times = outcomes.flatMap((it) => (it.status === 'fulfilled' && brokerTimeField.read(it.value)?.now) || []).sort((a, b) => a - b)
+  const outcomes = await Promise.allSettled(brokers.map((id) => readBrokerTime(client, id)))
+  const times = outcomes.flatMap((it) => (it.status === 'fulfilled' && it.value) || []).sort((a, b) => a - b)
   const median = times[(times.length - 1) >> 1]
   if (median !== undefined) return median
   for (const it of outcomes) if (it.status === 'rejected') throw it.reason

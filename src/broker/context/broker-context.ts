@@ -6,6 +6,7 @@ import type { OpenFiles } from '../../log/open-files.ts'
 import type { Histogram } from '../../base/metrics/histogram.ts'
 import type { BrokerLinks } from '../channels/broker-channel.ts'
 import type { ClusterClock } from '../channels/cluster-clock.ts'
+import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { ChangeRecorder } from '../metadata/change-recorder.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
@@ -29,6 +30,7 @@ export interface BrokerContext {
   readonly view: MetadataView
   readonly links: BrokerLinks
   readonly clusterClock: ClusterClock
+  readonly retention: RetentionAgreement
   readonly recentChanges: ChangeRecorder
   readonly peerChanges: PeerChanges
   readonly audit: AuditTrail

@@ -1,5 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { RetentionLimits } from '../retention/agreed-limits.ts'
+import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 import type { CoordinatedPartition } from './coordinated-partition.ts'
 import type { Standbys } from './standbys.ts'
 
@@ -59,6 +61,15 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   /** Submits a command that needs no response to every loaded partition. */
   broadcast(command: Command): void {
     for (const coordinated of this.all()) if (coordinated.isActive) coordinated.submitInternal(command)
+  }
+
+  /** Submits a command that deletes by time to every loaded partition, with the limits that its replicas agree on. */
+  async expire(retention: Pick<RetentionAgreement, 'limitsOf'>, commandOf: (agreed: RetentionLimits) => Command): Promise<void> {
+    const expireIn = async ({ hosted, coordinated }: Entry<CoordinatedPartition<Command, Rec, Reply>>): Promise<void> => {
+      const agreed = await retention.limitsOf(hosted)
+      if (agreed !== null && coordinated.isActive) coordinated.submitInternal(commandOf(agreed))
+    }
+    await Promise.all(Array.from(this.entries.values(), expireIn))
   }
 
   /** Called when a replica of an internal topic changes its role, epoch or high watermark. Handled at the end of the event-loop iteration. */

@@ -43,6 +43,7 @@ class Groups {
     const config = fakeConfig({ 'group.consumer.assignment.interval.ms': '0' })
     this.coordinator = new GroupCoordinator({
       clientState: new ClientStateLimits({ clock, log }, { config, image: { nextProducerId: 0 } }),
+      retention: { limitsOf: () => Promise.resolve(null) },
       persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },
       image,
       site: unlinkedSite,

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Millis, NEVER, NO_UUID, type Uuid } from '../../base/units.ts'
+import { type Millis, NEVER, NO_UUID, type Timestamp, type Uuid } from '../../base/units.ts'
 import type {
   ApiCommandOf,
   ApiReply,
@@ -24,6 +24,8 @@ import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import { amountOf, type RetentionLimits } from '../retention/agreed-limits.ts'
+import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 import type { WakeQueue } from '../scheduling/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
@@ -40,6 +42,7 @@ import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 export interface GroupCoordinatorOptions extends BrokerView, CoordinatorOptions {
   readonly clientState: ClientStateLimits
   readonly containedErrors: ContainedErrors
+  readonly retention: Pick<RetentionAgreement, 'limitsOf'>
   readonly wakeQueue: WakeQueue
   readonly persister: ShareStateChangesDeps['persister']
 }
@@ -333,9 +336,18 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   }
 
   wake(now: Millis): void {
-    const { clock, config } = this.options
+    const { config, retention, containedErrors } = this.options
     this.nextExpiry = now + config.offsetsRetentionCheckIntervalMs
-    this.partitions.broadcast({ api: 'expire', wallTime: clock.wall() })
+    this.partitions
+      .expire(retention, (agreed) => ({ api: 'expire', wallTime: this.expiryTimeOf(agreed) }))
+      .catch((error: unknown) => containedErrors.report('task', 'Failed to expire offsets', error))
+  }
+
+  /** The latest time at which this broker's own settings expire no more than the agreed limits do. */
+  private expiryTimeOf(agreed: RetentionLimits): Timestamp {
+    const limits = ['offsetsRetentionMs', 'deletedTopicRetentionMs'] as const
+    const excessMs = limits.map((it) => amountOf(agreed[it]) - amountOf(this.options.config[it]))
+    return agreed.now - Math.max(0, ...excessMs.filter((ms) => !Number.isNaN(ms)))
   }
 
   /**

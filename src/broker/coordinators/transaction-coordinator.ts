@@ -37,6 +37,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { BrokerChannel } from '../channels/broker-channel.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { expiredUntil } from '../retention/agreed-limits.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { Standbys } from './standbys.ts'
@@ -44,7 +45,7 @@ import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { Client } from '../client-state/clients.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue' | 'clientState'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue' | 'clientState' | 'retention'>
 
 export interface TransactionCoordinatorOptions extends CoordinatorOptions {
   readonly producerIds: ProducerIds
@@ -219,15 +220,18 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
 
   wake(now: Millis): void {
     this.scheduleExpiry(now)
-    this.partitions.broadcast({ api: 'expire' })
+    this.partitions
+      .expire(this.context.retention, (agreed) => ({ api: 'expire', idleSince: expiredUntil(agreed, 'transactionalIdExpirationMs') }))
+      .catch((error: unknown) => this.context.ports.containedErrors.report('task', 'Failed to expire transactional ids', error))
   }
 
   /** Aborts the transactions that time out in the next `ms`, and expires transactional ids. */
   async skipTime(ms: Millis): Promise<void> {
+    const { ports, config } = this.context
     for (const coordinated of this.partitions.all()) {
       await coordinated.runToCompletion({ api: 'skipTime', ms })
       // The response to this command follows the commit of the PrepareAbort records.
-      await coordinated.runToCompletion({ api: 'expire' })
+      await coordinated.runToCompletion({ api: 'expire', idleSince: ports.clock.wall() - config.transactionalIdExpirationMs })
     }
   }
 
@@ -353,7 +357,6 @@ function stateMachineDeps(
       return {
         transactionVersion: view.image.features.level(TRANSACTION_VERSION),
         transactionMaxTimeoutMs: config.transactionMaxTimeoutMs,
-        transactionalIdExpirationMs: config.transactionalIdExpirationMs,
         recordBatchBytesMax: settings.of(TRANSACTIONS_TOPIC).log.maxMessageBytes,
       }
     },

@@ -415,7 +415,7 @@ export class BrokerLifecycle {
     this.ports.log.write(
       'warn',
       'heartbeat-unanswered',
-      `Unable to send a heartbeat to the controller${span}: ${error.message}. Check that a majority of the controllers is running and reachable. Retention and compaction wait for a controller.`,
+      `Unable to send a heartbeat to the controller${span}: ${error.message}. Check that a majority of the controllers is running and reachable.`,
     )
   }
 

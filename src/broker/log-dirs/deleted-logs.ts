@@ -10,11 +10,12 @@ import type { ListedReplica, Reservation, ReservedReplica } from '../../protocol
 import type { ControllerRequests } from '../channels/controller-channel.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
+import { expiredUntil } from '../retention/agreed-limits.ts'
 import { selectExpired } from './deleted-log-expiry.ts'
 import { lowWatermark } from './free-space-state.ts'
 import { RestoreReservations } from './restore-reservations.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'settings' | 'retention'>
 
 /** Deleted logs are erased below this multiple of the low watermark, so that the space is free before the directory counts as full. */
 const spareFactor = 3
@@ -56,21 +57,33 @@ export class DeletedLogs {
     this.context.view.removedTopics.clear()
   }
 
-  /** Queues the logs for deletion that have expired, or whose space is needed. Throws DiskError. */
-  expire(directory: LogDirectory, isMetadataCurrent: boolean): void {
-    const { ports, view } = this.context
-    const now = ports.clock.wall()
-    const kept = this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
+  /** Queues the logs for deletion that have expired, or whose space is needed. Rejects with DiskError. */
+  async expire(directory: LogDirectory): Promise<void> {
+    const deletedUntil = await this.agreedExpiry(this.erasable(directory))
+    const kept = directory.failure === null ? this.erasable(directory) : []
     if (kept.length === 0) return
-    // Outdated metadata may have a shorter retention, or the deletion of a topic that was restored since.
-    const isPaused = !isMetadataCurrent || view.isSuspended || recoveryOffsetOf(view.image) !== null
-    const deletedUntil = isPaused ? -Infinity : now - view.config.deletedTopicRetentionMs
     for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
       const reserved = logs.filter((it) => directory.kept.isReserved(it.path))
       // The next call erases the logs whose restore could be cancelled.
       for (const log of reserved) void this.reservations.release(directory, log)
       if (reserved.length === 0) this.erase(directory, logs, reason)
     }
+  }
+
+  private erasable(directory: LogDirectory): readonly KeptLog[] {
+    const now = this.context.ports.clock.wall()
+    return this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
+  }
+
+  /** The topics that were deleted until this time have expired. The other brokers are asked only once this one would erase a log. */
+  private async agreedExpiry(kept: readonly KeptLog[]): Promise<Timestamp> {
+    const { ports, view, retention } = this.context
+    const ownUntil = ports.clock.wall() - view.config.deletedTopicRetentionMs
+    if (!kept.some((it) => it.manifest.deletedAt <= ownUntil)) return -Infinity
+    const agreed = await retention.clusterLimits()
+    // Recovered metadata may have a shorter retention, or the deletion of a topic that was restored since.
+    if (agreed === null || recoveryOffsetOf(view.image) !== null) return -Infinity
+    return expiredUntil(agreed, 'deletedTopicRetentionMs')
   }
 
   /** Positive if the directory needs the space of the logs that it only keeps as a precaution. Throws DiskError. */

@@ -1,12 +1,16 @@
 import { budgetOf } from '../../base/concurrency/background-budget.ts'
+import { chunked } from '../../base/grouped.ts'
 import { type Clock, DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
-import type { Millis, Offset } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp } from '../../base/units.ts'
+import type { SegmentLimits } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { OpenFiles } from '../../log/open-files.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures, type TaskTarget } from '../log-dirs/task-failures.ts'
+import type { RetentionLimits } from '../retention/agreed-limits.ts'
+import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 
 export interface BackgroundTasksOptions {
   /** `replica.high.watermark.checkpoint.interval.ms` */
@@ -15,13 +19,10 @@ export interface BackgroundTasksOptions {
   readonly retentionIntervalMs: Millis
   /** `producer.id.expiration.check.interval.ms` */
   readonly producerExpiryIntervalMs: Millis
-  /** The current value of `producer.id.expiration.ms`. */
-  readonly producerExpirationMs: () => Millis
-  /** False while the settings may be outdated. A full directory waits too: the ballast keeps the quorum working on full disks. */
-  readonly mayDelete: () => boolean
+  readonly retention: Pick<RetentionAgreement, 'limitsOf'>
   readonly files: OpenFiles
   /** Queues the logs of deleted topics and the replaced copies that are not to be kept any longer. */
-  readonly expireDeleted: (directory: LogDirectory) => void
+  readonly expireDeleted: (directory: LogDirectory) => Promise<void>
 }
 
 /** Pause between the deletions of two partition directories, so that deleting a large topic does not monopolize the disk. */
@@ -34,6 +35,9 @@ const idleFilesIntervalMs: Millis = 60_000
 const urgentRetentionIntervalMs: Millis = 1_000
 /** How long those checks continue after a change. The newest segment may breach the new limit only some seconds later. */
 const loweredRetentionWatchMs: Millis = 60_000
+
+/** The votes on this many partitions are counted without yielding. */
+const partitionsPerPollMax = 500
 
 /** Kafka accepts a checkpoint interval of zero or less; without a floor the task would run in a busy loop. */
 const intervalMinMs: Millis = 10
@@ -48,6 +52,7 @@ const taskTitles = {
 } as const
 
 type Task = keyof typeof taskTitles
+type PartitionWork = (partition: HostedPartition, agreed: RetentionLimits | null) => void
 
 /** Runs the periodic tasks: checkpoints, retention, producer id expiry, closing idle files, and removing deleted logs. */
 export class BackgroundTasks {
@@ -92,13 +97,13 @@ export class BackgroundTasks {
     this.timers.clear()
   }
 
-  applyRetention(): Promise<void> {
-    return this.eachPartition('retention', (it) => this.retain(it))
+  applyRetention(partitions = [...this.hosted.all()]): Promise<void> {
+    return this.eachPartition('retention', partitions, (it, limits) => this.retain(it, limits))
   }
 
   expireProducers(): Promise<void> {
-    return this.eachPartition('producers', (it) => {
-      if (this.options.mayDelete()) it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())
+    return this.eachPartition('producers', [...this.hosted.all()], ({ log }, limits) => {
+      if (limits !== null && limits.producerIdExpirationMs >= 0) log.expireProducers(limits.now, limits.producerIdExpirationMs)
     })
   }
 
@@ -147,7 +152,7 @@ export class BackgroundTasks {
     const due = [...this.hosted.all()].filter((it) => it.directory.isFull || retentionLoweredAt.has(it))
     for (const [partition, at] of retentionLoweredAt)
       if (this.clock.mono() - at > loweredRetentionWatchMs) retentionLoweredAt.delete(partition)
-    await this.eachPartition('retention', (it) => this.retain(it), due)
+    await this.applyRetention(due)
   }
 
   private async writeCheckpoints(): Promise<void> {
@@ -161,23 +166,37 @@ export class BackgroundTasks {
     }
   }
 
-  private async eachPartition(task: Task, work: (partition: HostedPartition) => void, partitions = [...this.hosted.all()]): Promise<void> {
+  /** `work` gets the limits that the partition's replicas agree on. Asking for many partitions at once makes them share their requests. */
+  private async eachPartition(task: Task, partitions: readonly HostedPartition[], work: PartitionWork): Promise<void> {
     const budget = budgetOf(this.clock)
-    for (const partition of partitions) {
-      if (budget.mustWait('retention')) await budget.nextSlice('retention')
-      const isHosted = this.hosted.peek(partition.topicId, partition.partition) === partition
-      if (this.stopped || !isHosted || partition.directory.failure !== null) continue
-      await this.attempt(task, partition, () => work(partition))
+    for (const chunk of chunked(partitions, partitionsPerPollMax)) {
+      const polls = chunk.map((partition) => ({
+        partition,
+        config: partition.log.config,
+        limits: this.options.retention.limitsOf(partition),
+      }))
+      await Promise.allSettled(polls.map((it) => it.limits))
+      for (const { partition, config, limits } of polls) {
+        if (budget.mustWait('retention')) await budget.nextSlice('retention')
+        if (this.stopped) return
+        await this.attempt(task, partition, async () => {
+          const polled = await limits
+          // An operator may have raised the retention since the poll.
+          const agreed = partition.log.config === config ? polled : null
+          const isHosted = this.hosted.peek(partition.topicId, partition.partition) === partition
+          if (isHosted && partition.directory.failure === null) work(partition, agreed)
+        })
+      }
     }
   }
 
   /**
    * Rolling a segment needs disk space, but deleting one does not. A partition that cannot roll must not keep others from freeing space.
    */
-  private retain(partition: HostedPartition): void {
-    if (!this.options.mayDelete()) return
+  private retain(partition: HostedPartition, agreed: RetentionLimits | null): void {
     try {
-      this.deleteOld(partition)
+      // Segments below the log start offset need no agreement.
+      this.deleteOld(partition, agreed ?? { now: this.clock.wall(), retentionMs: -1, retentionBytes: -1 })
     } catch (error) {
       if (!isOutOfSpace(error)) throw error
       this.log.write(
@@ -188,14 +207,14 @@ export class BackgroundTasks {
     }
   }
 
-  private deleteOld(partition: HostedPartition): void {
+  private deleteOld(partition: HostedPartition, limits: SegmentLimits & { readonly now: Timestamp }): void {
     const { log, replica } = partition
     const startBefore = log.logStartOffset
     let deleted = 0
     try {
-      deleted = log.deleteOldSegments(replica.highWatermark, this.clock.wall())
+      deleted = log.deleteOldSegments(replica.highWatermark, limits.now, limits)
       // Followers with full disks hold the high watermark back. They copy the log start offset, free their space, and fetch the rest.
-      if (partition.isLeader && partition.directory.isFull && log.isRetentionBlocked(replica.highWatermark, this.clock.wall()))
+      if (partition.isLeader && partition.directory.isFull && log.isRetentionBlocked(replica.highWatermark, limits.now, limits))
         log.advanceLogStartOffset(replica.highWatermark)
     } finally {
       // An error may come after some segments have been deleted.
@@ -221,7 +240,7 @@ export class BackgroundTasks {
       try {
         if (directory.failure !== null) return
         // The free space says little until the queued directories are gone.
-        if (!directory.hasPendingDeletions) this.options.expireDeleted(directory)
+        if (!directory.hasPendingDeletions) await this.options.expireDeleted(directory)
         removed = await directory.removeDeleted()
       } catch (error) {
         if (!(error instanceof DiskError)) throw error

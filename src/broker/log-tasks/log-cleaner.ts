@@ -11,6 +11,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures } from '../log-dirs/task-failures.ts'
+import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 
 /** Lower bound of `log.cleaner.backoff.ms`, because each search for dirty logs visits every partition. */
 const backoffMinMs: Millis = 50
@@ -31,19 +32,21 @@ const overdueCauses = {
   failing: 'The last attempt failed. See cleaning-failed, and check the free disk space.',
   'open-transaction': 'An open transaction blocks it. Run "odradek health".',
   blocked:
-    'The broker is fenced or has no controller, the replica is moving to another directory, or its records are uncommitted or have future timestamps.',
+    'The in-sync replicas do not respond or do not agree, the replica is moving to another directory, or its records are uncommitted or have future timestamps.',
   backlog:
     'The cleaner is too slow. Raise odradek.background.time.percent, log.cleaner.io.max.bytes.per.second, log.cleaner.dedupe.buffer.size or log.cleaner.threads.',
 } as const
 
 type OverdueCause = keyof typeof overdueCauses
+/** `waiting`: the replicas did not agree to compact. */
+type Outcome = CleaningOutcome['kind'] | 'waiting'
 
 /** The cleaner's view of one compacted log, as of its last check. */
 class LogState {
   readonly schedule = new CleaningSchedule()
   step: CleaningStep = 'wait'
   dirtyRatio = 0
-  lastOutcome: CleaningOutcome['kind'] = 'cleaned'
+  lastOutcome: Outcome = 'cleaned'
   lastAttemptAt: Millis = -Infinity
   hasWarned = false
 }
@@ -61,7 +64,7 @@ export class LogCleaner {
   private readonly log: Log
   private readonly hosted: HostedPartitions
   private readonly settings: () => ServerConfig
-  private readonly mayDelete: () => boolean
+  private readonly retention: Pick<RetentionAgreement, 'limitsOf'>
   private throttle: { readonly bytesPerSecond: number; readonly state: BytePacer } | null = null
   private readonly hashSecret: Buffer
   private readonly running = new Map<PartitionLog, Promise<void>>()
@@ -76,13 +79,13 @@ export class LogCleaner {
     ports: TaskFailureDeps & { readonly log: Log; readonly entropy: Entropy },
     hosted: HostedPartitions,
     settings: () => ServerConfig,
-    mayDelete: () => boolean,
+    retention: Pick<RetentionAgreement, 'limitsOf'>,
   ) {
     this.clock = ports.clock
     this.log = ports.log
     this.hosted = hosted
     this.settings = settings
-    this.mayDelete = mayDelete
+    this.retention = retention
     this.failures = new TaskFailures(ports, 'Compaction')
     this.hashSecret = Buffer.alloc(secretWords * 4)
     for (let i = 0; i < secretWords; i++) this.hashSecret.writeUInt32LE(ports.entropy.uint32(), i * 4)
@@ -148,7 +151,7 @@ export class LogCleaner {
 
   private startQueued(): void {
     for (const partition of this.queue) {
-      if (this.stopped || this.running.size >= this.threads || !this.mayDelete()) return
+      if (this.stopped || this.running.size >= this.threads) return
       this.queue.delete(partition)
       const state = this.check(partition)
       if (state === null || !this.isReady(partition, state)) continue
@@ -202,7 +205,7 @@ export class LogCleaner {
     if (this.threads === 0) return 'disabled'
     if (lastOutcome === 'uncleanable') return 'uncleanable'
     if (lastOutcome === 'failed') return 'failing'
-    if (step !== 'wait') return move === null && this.mayDelete() ? 'backlog' : 'blocked'
+    if (step !== 'wait') return move === null && lastOutcome !== 'waiting' ? 'backlog' : 'blocked'
     const stableOffset = log.lastStableOffset(replica.highWatermark)
     return stableOffset < Math.min(replica.highWatermark, log.activeBaseOffset) ? 'open-transaction' : 'blocked'
   }
@@ -218,7 +221,7 @@ export class LogCleaner {
     }
   }
 
-  private async cleanContained(partition: HostedPartition, state: LogState): Promise<CleaningOutcome['kind']> {
+  private async cleanContained(partition: HostedPartition, state: LogState): Promise<Outcome> {
     try {
       if (state.step === 'roll-and-clean') {
         partition.log.roll(this.clock.wall())
@@ -236,11 +239,14 @@ export class LogCleaner {
     }
   }
 
-  private async clean(partition: HostedPartition): Promise<CleaningOutcome['kind']> {
+  private async clean(partition: HostedPartition): Promise<Outcome> {
     const { log, replica, directory } = partition
+    const agreed = await this.retention.limitsOf(partition)
+    if (agreed === null || agreed.minCompactionLagMs < 0) return 'waiting'
+    const limits = { ...agreed, deleteRetentionMs: agreed.deleteRetentionMs < 0 ? Infinity : agreed.deleteRetentionMs }
     const started = this.clock.mono()
-    const options = { ...this.cleaningDeps(), removalLimit: () => partition.laggingFollowers.removalLimit() }
-    const outcome = await log.clean(options, replica.highWatermark, this.clock.wall())
+    const options = { ...this.cleaningDeps(), limits, removalLimit: () => partition.laggingFollowers.removalLimit() }
+    const outcome = await log.clean(options, replica.highWatermark, agreed.now)
     if (outcome.kind !== 'cleaned') {
       this.logFailure(partition, outcome)
       return outcome.kind

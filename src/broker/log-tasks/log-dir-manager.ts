@@ -4,7 +4,6 @@ import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
-import { isUnfenced } from '../metadata/registration.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
@@ -17,7 +16,7 @@ import { Scrubber } from './scrubber.ts'
 import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import { BackgroundTasks } from './background-tasks.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'directories' | 'files' | 'view' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'directories' | 'files' | 'view' | 'settings' | 'retention'>
 
 /** Loads and closes the log directories, handles full and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
@@ -31,16 +30,11 @@ export class LogDirManager {
   private readonly spaceMonitor: DiskSpaceMonitor
   private readonly scrubber: Scrubber
   private readonly tasks: BackgroundTasks
-  private requestedRuns = 0
 
   constructor(context: Context, metadata: MetadataManager, { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager) {
-    const { ports, config, options, view, directories } = context
+    const { ports, config, options, view, directories, retention } = context
     const { channel, lifecycle } = metadata
     const brokerId = config.nodeId
-    // A broker that is cut off may have missed a longer retention, and as a leader it would later spread its log start offset. The record
-    // that unfences it follows all settings that it has missed.
-    const mayDelete = (): boolean =>
-      this.requestedRuns > 0 || (metadata.hasSession && isUnfenced(view.image, brokerId, lifecycle.brokerEpoch))
     const image = () => view.image
     const partitions = () => hosted.all()
     this.createWithdrawals = () =>
@@ -69,17 +63,16 @@ export class LogDirManager {
       onSpaceAvailable: () => hosted.openMissing(),
     })
     this.scrubber = new Scrubber(ports, hosted, { bytesPerSecond: config.logScrubBytesPerSecond, intervalMs: config.logScrubIntervalMs })
-    this.cleaner = new LogCleaner(ports, hosted, () => view.config, mayDelete)
+    this.cleaner = new LogCleaner(ports, hosted, () => view.config, retention)
     this.tasks = new BackgroundTasks(ports, hosted, directories, {
       checkpointIntervalMs: config.replicaHighWatermarkCheckpointIntervalMs,
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
-      producerExpirationMs: () => view.config.producerIdExpirationMs,
-      mayDelete,
+      retention,
       files: context.files,
-      expireDeleted: (directory) => {
+      expireDeleted: async (directory) => {
         setAside.expire(directory)
-        if (!directory.hasPendingDeletions) deletedLogs.expire(directory, mayDelete())
+        if (!directory.hasPendingDeletions) await deletedLogs.expire(directory)
       },
     })
   }
@@ -101,16 +94,11 @@ export class LogDirManager {
     this.scrubber.start()
   }
 
-  /** Runs retention, producer id expiry and compaction once, ahead of their schedule. Needs no session, which a busy test may let lapse. */
+  /** Runs retention, producer id expiry and compaction once, ahead of their schedule. */
   async runTimedTasks(): Promise<void> {
-    this.requestedRuns += 1
-    try {
-      await this.tasks.applyRetention()
-      await this.tasks.expireProducers()
-      await this.cleaner.cleanNow()
-    } finally {
-      this.requestedRuns -= 1
-    }
+    await this.tasks.applyRetention()
+    await this.tasks.expireProducers()
+    await this.cleaner.cleanNow()
   }
 
   /** Stops the monitors and background tasks. The logs stay open until `close`. */

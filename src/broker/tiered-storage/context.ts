@@ -34,6 +34,7 @@ export interface TieringContext {
   /** Has only this cluster's history. */
   readonly store: ObjectStore
   readonly replicas: Pick<HostedPartitions, 'image' | 'resumeLeader'>
+  readonly retention: BrokerContext['retention']
   readonly timing: TieringTiming
   readonly owner: BucketOwner
   readonly counters: TieringCounters

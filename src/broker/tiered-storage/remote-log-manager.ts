@@ -28,7 +28,7 @@ import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
 import { UploadThrottle } from './upload-throttle.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention'>
 
 const reconcileIntervalMs: Millis = 1_000
 const maintenanceRequestsMax = 8
@@ -70,6 +70,7 @@ export class RemoteLogManager {
     this.deps = deps
     this.reader = new RemoteReader({ store, clock: ports.clock, settings, bufferToSend: (bytes) => ports.disk.bufferToSend(bytes) })
     this.context = {
+      retention: broker.retention,
       ports,
       owner,
       store,

@@ -1,38 +1,40 @@
 // A leader's part in total retention: it raises the log start, stores it in the bucket, and only then deletes objects (TS-3).
 import type { Offset, Timestamp } from '../../base/units.ts'
+import { type SegmentLimits, segmentLimitsOf } from '../../log/log-config.ts'
 import { coveredUntil, firstEndingAfter } from '../../log/remote/chain.ts'
 import { dataKey, indexesKey, isKept, logStartKey, manifestKey } from '../../log/remote/object-names.ts'
 import type { TieredReplica } from './context.ts'
 import { markLostHistory } from './deletion-guards.ts'
 import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
 
-export type RetentionLimits = Parameters<typeof retainedFrom>[2]
-
 /** The data and indexes of these segments fit into one S3 request. */
 const segmentsPerDeletion = 500
 /** Later remote segments count as one that has not expired, so that a long history does not block the event loop. */
 const segmentsPerRetentionCheck = 2_000
 
-export function raiseLogStart(tiered: TieredReplica): void {
+export async function raiseLogStart(tiered: TieredReplica): Promise<void> {
   if (!mayDelete(tiered)) return
   const { hosted, listing, context } = tiered
   const { log } = hosted
   const { highWatermark } = hosted.replica
   // An earlier leader may have deleted segments before this replica learned of its log start.
   hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
-  const { config, logStartOffset } = log
-  if (!config.cleanupDelete || (config.retentionMs < 0 && config.retentionBytes < 0)) return
-  const start = retainedStart(tiered, config)
-  if (start <= logStartOffset) return
+  const own = segmentLimitsOf(log.config)
+  // The other replicas are asked only once this one would delete a segment.
+  if ((own.retentionMs < 0 && own.retentionBytes < 0) || retainedStart(tiered, own) <= log.logStartOffset) return
+  const agreed = await context.retention.limitsOf(hosted)
+  if (agreed === null || !mayDelete(tiered)) return
+  const start = retainedStart(tiered, agreed, agreed.now)
+  if (start <= hosted.log.logStartOffset) return
   hosted.moveLogStart(start)
   context.ports.log.write('info', 'remote-log-start-raised', `${hosted.name}: incremented log start offset to ${start} due to retention`)
 }
 
 /** The log start offset that these limits lead to. */
-export function retainedStart(tiered: TieredReplica, limits: RetentionLimits): Offset {
+export function retainedStart(tiered: TieredReplica, limits: SegmentLimits, now = tiered.context.ports.clock.wall()): Offset {
   const { log, replica } = tiered.hosted
   const range = { logStartOffset: log.logStartOffset, highWatermark: replica.highWatermark }
-  return retainedFrom(extentsOf(tiered), range, limits, tiered.context.ports.clock.wall())
+  return retainedFrom(extentsOf(tiered), range, limits, now)
 }
 
 function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {

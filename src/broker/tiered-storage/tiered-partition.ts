@@ -16,18 +16,11 @@ import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-gu
 import { maybeRecordElection, recoverLeader, recoveryProblem, unstoredElection } from './leader-recovery.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
+import type { SegmentLimits } from '../../log/log-config.ts'
 import { RebuildCheck } from './rebuild-check.ts'
 import { RetentionDelay } from './retention-delay.ts'
 import { RemoteDamage } from './remote-damage.ts'
-import {
-  deleteExpiredSegments,
-  deleteOrphans,
-  hasLaterLeader,
-  missingRange,
-  raiseLogStart,
-  retainedStart,
-  type RetentionLimits,
-} from './remote-retention.ts'
+import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart, retainedStart } from './remote-retention.ts'
 import { RemoteScrubber } from './remote-scrubber.ts'
 import { SegmentRoller } from './segment-roller.ts'
 import { SegmentUploader } from './segment-uploader.ts'
@@ -146,7 +139,7 @@ export class TieredPartition implements TieredReplica {
     return this.listing.isComplete ? this.damage.view.readableChain : null
   }
 
-  retainedStart(limits: RetentionLimits): Offset {
+  retainedStart(limits: SegmentLimits): Offset {
     return retainedStart(this, limits)
   }
 

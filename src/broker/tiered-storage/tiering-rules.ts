@@ -1,7 +1,7 @@
 // The decisions about one tiered partition: uploads, total retention and the log start. See docs/internals/tiered-storage.md.
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import type { EpochStart } from '../../log/leader-epoch-cache.ts'
-import type { LogConfig } from '../../log/log-config.ts'
+import type { LogConfig, SegmentLimits } from '../../log/log-config.ts'
 import { type Chain, coveredUntil, type History } from '../../log/remote/chain.ts'
 import type { RemoteSegment } from '../../log/remote/object-names.ts'
 
@@ -55,7 +55,7 @@ function reaches(value: number, limit: number): boolean {
 export function retainedFrom(
   extents: readonly Extent[],
   { logStartOffset, highWatermark }: { readonly logStartOffset: Offset; readonly highWatermark: Offset },
-  { retentionMs, retentionBytes }: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>,
+  { retentionMs, retentionBytes }: SegmentLimits,
   now: Timestamp,
 ): Offset {
   const sorted = extents.toSorted((a, b) => a.endOffset - b.endOffset || b.baseOffset - a.baseOffset)

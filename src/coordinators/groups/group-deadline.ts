@@ -1,3 +1,5 @@
+import type { Timestamp } from '../../base/units.ts'
+
 /** The deadlines of a classic group. */
 export type ClassicDeadline =
   | { readonly kind: 'classicSession'; readonly groupId: string; readonly memberId: string }
@@ -25,9 +27,9 @@ export type StreamsDeadline =
 
 /** Cleanup work that did not fit in one batch and continues at a deadline. */
 export type OffsetsDeadline =
-  | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[] }
+  | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[]; readonly wallTime: Timestamp }
   | { readonly kind: 'offsetsOfDeletedTopics' }
-  | { readonly kind: 'keptOffsetsExpiry' }
+  | { readonly kind: 'keptOffsetsExpiry'; readonly wallTime: Timestamp }
 
 export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline | StreamsDeadline
 

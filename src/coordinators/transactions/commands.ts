@@ -107,6 +107,8 @@ export interface ActivateCommand {
 /** Removes expired transactional ids (`transaction.remove.expired.transaction.cleanup.interval.ms`). */
 export interface ExpireCommand {
   readonly api: 'expire'
+  /** The ids that have been idle since this time expire. */
+  readonly idleSince: Timestamp
 }
 
 /** Moves all deadlines as if `ms` had passed without a request. Only test clusters submit it. */

@@ -6,7 +6,6 @@ export interface TransactionSettings {
   /** The finalized `transaction.version`. Level 0 writes records without tagged fields. */
   readonly transactionVersion: number
   readonly transactionMaxTimeoutMs: Millis
-  readonly transactionalIdExpirationMs: Millis
   /** `max.message.bytes` of `__transaction_state`: the largest batch that can be written. */
   readonly recordBatchBytesMax: number
 }

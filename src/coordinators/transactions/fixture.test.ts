@@ -71,7 +71,6 @@ export class Coordinator {
     this.settings = {
       transactionVersion: 2,
       transactionMaxTimeoutMs: 900_000,
-      transactionalIdExpirationMs: 604_800_000,
       recordBatchBytesMax: 1_048_588,
       ...settings,
     }

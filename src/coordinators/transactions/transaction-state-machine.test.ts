@@ -397,13 +397,13 @@ describe('timeouts', () => {
 
 for (const recordBatchBytesMax of [1_000, 1_048_588]) {
   test(`expiry removes only idle ids, in batches of at most ${recordBatchBytesMax} bytes`, () => {
-    const coordinator = loaded('Ongoing', {}, { transactionalIdExpirationMs: 1_000, recordBatchBytesMax })
+    const coordinator = loaded('Ongoing', {}, { recordBatchBytesMax })
     for (let i = 0; i < 600; i += 1) coordinator.call({ ...init(), transactionalId: `old-${i}` })
     coordinator.call({ ...end(at(0, 2), false), transactionalId: 'old-1' })
     coordinator.advance(1)
     coordinator.call({ ...init(), transactionalId: 'recent' })
     coordinator.advance(999)
-    coordinator.call({ api: 'expire' })
+    coordinator.call({ api: 'expire', idleSince: coordinator.wallTime - 1_000 })
     coordinator.call({ ...init(), transactionalId: 'old-0' })
     coordinator.advance(0)
     coordinator.failOver()

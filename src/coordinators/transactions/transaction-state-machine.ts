@@ -96,6 +96,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   private readonly untaken: { readonly endOffset: Offset; readonly prepared: PreparedTransaction }[] = []
   /** The ids that the expiry check in progress has yet to examine. */
   private expiryCandidates: string[] = []
+  private expiryIdleSince: Timestamp = -Infinity
   private idCharacters = 0
   private isActive = false
   /** The time of the latest decision, whose records `replay` receives. */
@@ -208,6 +209,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
         return this.complete(result, command.transaction)
       case 'expire':
         this.expiryCandidates = [...this.transactions.keys()]
+        this.expiryIdleSince = command.idleSince
         return this.expire(result)
       case 'skipTime':
         return this.deadlines.bringForward(command.ms, this.now)
@@ -319,13 +321,12 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   /** Writes one batch of tombstones, and continues at the next `wake`. */
   private expire(result: Result): void {
-    const { transactionalIdExpirationMs, recordBatchBytesMax } = this.deps.settings
-    const expiredAt = this.deps.wallTime() - transactionalIdExpirationMs
+    const { recordBatchBytesMax } = this.deps.settings
     let leftBytes = recordBatchBytesMax - batchHeaderBytes
     for (let checks = 0; checks < expiryChecksMax; checks += 1) {
       const transactionalId = this.expiryCandidates.pop()
       if (transactionalId === undefined) return
-      if (!isIdleSince(this.metadataOf(transactionalId), expiredAt)) continue
+      if (!isIdleSince(this.metadataOf(transactionalId), this.expiryIdleSince)) continue
       const record = tombstone(transactionalId)
       const bytes = recordBytesMax(record)
       if (bytes <= leftBytes) {

@@ -42,7 +42,7 @@ export async function cleanLog(log: LocalLog, options: CleanerOptions, highWater
   const run = new CleaningRun(log, options)
   try {
     run.checkAborted()
-    return await clean(run, planCleaning(log, highWatermark, now), highWatermark, now)
+    return await clean(run, planCleaning(log, highWatermark, now, options.limits), highWatermark, now)
   } catch (error) {
     if (error instanceof CleaningAborted) return { kind: 'aborted' }
     if (!(error instanceof DiskError) && !isUnreadable(error)) throw error
@@ -79,7 +79,7 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
     (compaction) => (compaction.cleanedBelow < cleanedOffset ? { ...compaction, ...cleaned } : compaction),
     () => run.checkAborted(),
   )
-  const { deleteRetentionMs } = log.config
+  const { deleteRetentionMs } = options.limits ?? log.config
   const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs, endOfPass: until, highWatermark })
   const segments = segmentsBetween(log, 0, cleanedOffset)
   for (const group of groupSegments(segments, until, log.config)) await cleanGroup(run, rewriter, group)

@@ -1,5 +1,6 @@
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import type { LocalLog } from '../local-log.ts'
+import type { CompactionLimits } from '../log-config.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /** The range of a log that can be cleaned now (LogToClean). */
@@ -28,9 +29,9 @@ export interface CleaningPlan {
  * Computes the cleanable range (LogCleanerManager.cleanableOffsets). The range ends before the active segment, at or below the last stable
  * offset, and before the first segment with a record younger than min.compaction.lag.ms. Throws DiskError.
  */
-export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestamp): CleaningPlan {
+export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestamp, limits: CompactionLimits = log.config): CleaningPlan {
   const firstDirtyOffset = firstDirty(log)
-  const eligibleEndOffset = Math.min(log.active.baseOffset, tooYoungFrom(log, firstDirtyOffset, now))
+  const eligibleEndOffset = Math.min(log.active.baseOffset, tooYoungFrom(log, firstDirtyOffset, now, limits))
   const uncleanableFrom = Math.max(firstDirtyOffset, Math.min(eligibleEndOffset, log.lastStableOffset(highWatermark)))
   const firstUncleanableOffset = segmentStart(log, uncleanableFrom)
   const cleanBytes = bytesBetween(log, 0, firstDirtyOffset)
@@ -62,8 +63,8 @@ export function segmentStart(log: LocalLog, offset: Offset): Offset {
   return log.segments[log.segmentIndexFor(offset)]?.baseOffset ?? 0
 }
 
-function tooYoungFrom(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp): Offset {
-  const lag: Millis = Math.max(log.config.minCompactionLagMs, 0)
+function tooYoungFrom(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp, limits: CompactionLimits): Offset {
+  const lag: Millis = Math.max(limits.minCompactionLagMs, 0)
   if (lag === 0) return Infinity
   return dirtySegments(log, firstDirtyOffset).find((segment) => segment.retentionTimestamp() > now - lag)?.baseOffset ?? Infinity
 }

@@ -5,6 +5,7 @@ import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import type { LocalLog } from '../local-log.ts'
+import type { CompactionLimits } from '../log-config.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -36,6 +37,8 @@ export interface CleanerOptions {
   readonly hashSecret: Buffer
   /** The lowest log end offset of the copies that must be able to continue. No removal may affect them. Without it, there are none. */
   readonly removalLimit?: () => Offset
+  /** Replaces the log's own settings. */
+  readonly limits?: CompactionLimits
   /** Returns true to abort the pass. */
   readonly isStopped: () => boolean
 }

@@ -12,6 +12,7 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { buildBatch, ErrorCode, recordsOf } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
+import { assertRecordsExpire, expiryProperties } from '../../rig/expiry.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
 import { waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
@@ -75,7 +76,7 @@ async function createTieredTopic(cluster) {
 async function upgradeFrom(release, t) {
   const isTiered = !['0.1.0', '0.2.0'].includes(release)
   const bucket = mkdtempSync(join(tmpdir(), 'odradek-upgrade-'))
-  const properties = { ...loadProperties, ...(isTiered && tieringProperties(bucket)) }
+  const properties = { ...loadProperties, ...expiryProperties, ...(isTiered && tieringProperties(bucket)) }
   const cluster = await startCluster({ kinds: [release, release, release], security: 'plaintext', properties })
   let load
   t.after(() => {
@@ -91,6 +92,7 @@ async function upgradeFrom(release, t) {
       await cluster.swap(node, kind)
       await cluster.waitReady()
       await progress()
+      if (release === '0.7.0') await assertRecordsExpire(cluster, [[1, 2, 3], [2, 3, 1], [3, 1, 2], [node.id]])
     }
 
     const lacksLevels = ['0.1.0', '0.2.0'].includes(release)
@@ -123,8 +125,8 @@ async function upgradeFrom(release, t) {
   }
 }
 
-/** Their upgrades take the same steps as that of 0.5.0. */
-const onlyInFullTier = ['0.3.0', '0.4.0', '0.6.0']
+/** Their upgrades take the same steps as that of 0.7.0. */
+const onlyInFullTier = ['0.3.0', '0.4.0', '0.5.0', '0.6.0']
 
 for (const [release, commit] of Object.entries(releases).filter(([it]) => runsAllVariants || !onlyInFullTier.includes(it)))
   test(`a rolling upgrade from ${release} loses nothing, and then has all features`, { skip: withoutHistory(commit) }, (t) =>

@@ -17,6 +17,7 @@ import { replicationMutants } from './mutants/replication.mjs'
 import { jobCopyMutants } from './mutants/job-copies.mjs'
 import { jobTimerMutants } from './mutants/job-timers.mjs'
 import { journalMutants } from './mutants/journal.mjs'
+import { retentionMutants } from './mutants/retention.mjs'
 import { shareMutants } from './mutants/share.mjs'
 import { silentMutants } from './mutants/silent.mjs'
 import { storageMutants } from './mutants/storage.mjs'
@@ -49,6 +50,7 @@ export const mutants = [
   ...of('Backups', backupMutants),
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
+  ...of('Retention', retentionMutants),
   ...of('Share groups', shareMutants),
   ...of('Delayed jobs', jobTimerMutants),
   ...of('Copies of jobs', jobCopyMutants),

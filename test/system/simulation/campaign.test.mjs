@@ -66,6 +66,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/retention/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', Math.floor(seeds / 16)],
+  ['zookeeper', Math.floor(seeds / 32)],
+].filter(([, runs]) => runs > 0)) {
+  test(`${count} ${quorum} clusters expire records on time, although one broker has a wrong clock or setting`, async (t) => {
+    const { status, out } = await simulate('--workload', 'retention', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 // In the integration tier, src/sim/combined/simulation.test.ts runs the only seeds.
 for (const [quorum, count] of [
   ['kraft', Math.floor(seeds / 16)],

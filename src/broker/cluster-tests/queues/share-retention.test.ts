@@ -549,3 +549,15 @@ test('DeleteRecords counts as a loss before the first worker, and under a runnin
   assert.match(await queue.warnings(), /has lost up to 5 unfinished/)
   assert.deepEqual(await queue.counts(), { ...nothing, waiting: 2, lost: 5 })
 })
+
+test("a leader's wrong clock deletes no finished job", async () => {
+  const queue = await Queue.start({ nodes: 3, topic: { ...keepsJobs, 'odradek.share.finished.retention.ms': String(dayMs) } })
+  const { world, leader } = queue
+  await queue.produce(3)
+  await queue.reset(topic, 3)
+  world.node(leader).clock.wallShiftMs = 2 * dayMs
+  await world.clock.advance(2_000)
+  assert.equal(queue.log().logStartOffset, 0)
+  world.node((leader % 3) + 1).clock.wallShiftMs = 2 * dayMs
+  await world.until(() => queue.log().logStartOffset === 3, 2_000)
+})

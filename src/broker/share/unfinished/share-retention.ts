@@ -25,7 +25,7 @@ import { timerDelayMs } from '../../../protocol/queues/job-timers.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import type { TimerPosition, TimerProgress } from './timer-progress.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'retention'>
 
 interface ShareRetentionDeps extends Pick<GroupDirectoryDeps, 'groups'> {
   readonly hosted: HostedPartitions
@@ -235,13 +235,15 @@ export class ShareRetention {
     return retentionMs >= 0 && hosted.log.config.cleanupDelete && recoveryOffsetOf(view.image) === null ? retentionMs + waitMs : null
   }
 
-  /** The committed records below this offset are older than `finishedRetentionMs`. */
+  /** The committed records below this offset are older than `finishedRetentionMs`, by the clocks of most in-sync replicas. */
   private async expiredBelow(hosted: HostedPartition): Promise<Offset> {
     const { clock } = this.context.ports
     const retentionMs = this.finishedRetentionMs(hosted)
     if (retentionMs === null) return 0
+    const agreed = await this.context.retention.limitsOf(hosted)
+    if (agreed === null || !this.isServed(hosted)) return 0
     const { log, replica } = hosted
-    const now = clock.wall()
+    const { now } = agreed
     const end = log.lastStableOffset(replica.highWatermark)
     // This goes by the file's time if a segment has a timestamp in the future, which would stop the search below for ever.
     const bySegment = log.localRetentionOffset(now, { localRetentionMs: retentionMs, localRetentionBytes: -1 })

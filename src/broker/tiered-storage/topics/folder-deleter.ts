@@ -8,9 +8,10 @@ import { check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import type { ControllerChannel } from '../../channels/controller-channel.ts'
+import { expiredUntil } from '../../retention/agreed-limits.ts'
 import type { BucketOwner } from '../ownership/bucket-owner.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'identity' | 'view'>
+type Context = Pick<BrokerContext, 'ports' | 'identity' | 'view' | 'retention'>
 
 const controllerTimeoutMs: Millis = 10_000
 
@@ -38,9 +39,7 @@ export class FolderDeleter {
     if (since < 0) return this.report(deletion, 'schedule')
     const now = ports.clock.wall()
     const ageMs = now - since
-    // Recovered metadata may lack the restore of the topic, until a broker returns its settings.
-    if (!isStarted && recoveryOffsetOf(view.image) !== null) return
-    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.report(deletion, 'start') : undefined
+    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.startIfAgreed(deletion) : undefined
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)
     await this.owner.claim()
@@ -55,6 +54,13 @@ export class FolderDeleter {
     if (count > 0) ports.log.write('info', 'remote-topic-deleted', `Deleted ${count} remote object(s) of topic ${topic} from ${folder}`)
     this.nextPassAt.set(folderId, Math.min(now + ageMs, since + uploadMaxMs))
     if (ageMs >= uploadMaxMs) await this.report(deletion, 'finish')
+  }
+
+  private async startIfAgreed(deletion: RemoteDeletion): Promise<void> {
+    const agreed = await this.context.retention.clusterLimits()
+    // Recovered metadata may lack the restore of the topic, until a broker returns its settings.
+    if (agreed === null || recoveryOffsetOf(this.context.view.image) !== null) return
+    if (deletion.since <= expiredUntil(agreed, 'deletedTopicRetentionMs')) await this.report(deletion, 'start')
   }
 
   retainOnly(deletions: readonly RemoteDeletion[]): void {

@@ -12,7 +12,7 @@ import type { BucketOwner } from '../ownership/bucket-owner.ts'
 import { FolderDeleter } from './folder-deleter.ts'
 import { TopicObjectWriter } from './topic-object-writer.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention'>
 
 const concurrentTopicsMax = 8
 const warningIntervalMs: Millis = 60_000

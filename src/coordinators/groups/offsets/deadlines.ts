@@ -8,11 +8,11 @@ import { expireIn } from './expiry.ts'
 export function onOffsetsDeadline(state: GroupsState, result: ResultBuilder, deadline: OffsetsDeadline): void {
   switch (deadline.kind) {
     case 'offsetsExpiry':
-      return expireIn(state, result, deadline.groupIds, state.deps.wallTime())
+      return expireIn(state, result, deadline.groupIds, deadline.wallTime)
     case 'offsetsOfDeletedTopics':
       return deleteOffsetsOfTopics(state, result, [])
     case 'keptOffsetsExpiry':
-      return expireKeptOffsets(state, result, state.deps.wallTime())
+      return expireKeptOffsets(state, result, deadline.wallTime)
     default:
       return unreachable(deadline)
   }

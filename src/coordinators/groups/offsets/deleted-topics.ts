@@ -67,7 +67,7 @@ export function expireKeptOffsets(state: GroupsState, result: ResultBuilder, wal
   const isExpired = ({ value }: KeptOffset) => wallTime >= value.keptAt + (value.isStaged ? Math.max(keptMs, offsetsRetentionMs) : keptMs)
   const tombstones = [...state.offsets.kept.all()].filter(isExpired).map(({ key }) => [keptTombstone(key)])
   if (!writeBatch(state, result, tombstones))
-    state.deadlines.set('offsets/keptExpiry', result.now + cleanupPauseMs, { kind: 'keptOffsetsExpiry' })
+    state.deadlines.set('offsets/keptExpiry', result.now + cleanupPauseMs, { kind: 'keptOffsetsExpiry', wallTime })
 }
 
 /** Adds the changes to the decision's batch, each as a whole. Returns false if some are left for another batch. */

@@ -32,7 +32,7 @@ export function expireIn(state: GroupsState, result: ResultBuilder, groupIds: re
     if (group === undefined || group.type === 'share' || expireGroup(state, result, space, group, wallTime)) continue
     // The records do not fit even in an empty batch, so a retry cannot succeed
     if (result.records.length === 0) continue
-    const deadline = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i) } as const
+    const deadline = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i), wallTime } as const
     state.deadlines.set('offsets/expiry', result.now + cleanupPauseMs, deadline)
     return
   }

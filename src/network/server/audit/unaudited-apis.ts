@@ -77,6 +77,7 @@ export const unauditedApis = {
     'updateBucketOwnership',
     'syncSchemas',
     'listShareGroupTopics',
+    'describeRetention',
     'acquireSharePermits',
     'describeTls',
     'reserveSchemaId',

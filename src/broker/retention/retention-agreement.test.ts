@@ -1,0 +1,228 @@
+// Every kind of deletion by time, on a cluster whose broker 1 leads everything and is wrong. sim/retention covers faults beside it.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readFullHealthState } from '../../admin/health/read-state.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { remoteDeletionsOf } from '../../metadata/tiered-topics.ts'
+import type { Handlers } from '../../network/server/handlers.ts'
+import { apis } from '../../protocol/apis.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { ask, produceRaw } from '../../sim/cluster-requests.ts'
+import { ClusterWorld, type ClusterWorldOptions, placeOf } from '../../sim/cluster-world.ts'
+
+type Configs = Readonly<Record<string, string>>
+
+const hourMs = 3_600_000
+const intervalKeys = [
+  'log.retention.check.interval.ms',
+  'log.cleaner.backoff.ms',
+  'producer.id.expiration.check.interval.ms',
+  'offsets.retention.check.interval.ms',
+  'transaction.remove.expired.transaction.cleanup.interval.ms',
+  'remote.log.manager.task.interval.ms',
+]
+const limitsOf = (ms: number): Configs => ({
+  'log.retention.ms': String(ms),
+  'log.cleaner.min.compaction.lag.ms': String(ms),
+  'producer.id.expiration.ms': String(ms),
+  'transactional.id.expiration.ms': String(ms),
+  'odradek.deleted.topic.retention.ms': String(ms),
+  'offsets.retention.minutes': String(Math.ceil(ms / 60_000)),
+})
+const properties = {
+  ...Object.fromEntries(intervalKeys.map((it) => [it, '500'])),
+  ...limitsOf(hourMs),
+  'offsets.topic.num.partitions': '1',
+  'transaction.state.log.num.partitions': '1',
+  'remote.log.storage.system.enable': 'true',
+  'odradek.remote.storage.url': 'file:///bucket',
+  'producer.id.expiration.ms': '10000',
+}
+const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'odradek.remote.upload.max.delay.ms': '100' }
+
+async function create(world: ClusterWorld, name: string, brokerIds: readonly number[], settings: Configs = {}): Promise<void> {
+  const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }))
+  const topic = { name, numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }], configs }
+  const { topics } = await ask(world, brokerIds[0] ?? 1, apis.createTopics, { topics: [topic], timeoutMs: 1_000 })
+  assert.equal(topics[0]?.errorCode, 0)
+  await world.clock.advance(200)
+}
+
+/** Writes three values of one key. */
+async function write(world: ClusterWorld, topic: string, producerId = -1): Promise<void> {
+  for (const at of [0, 1, 2]) {
+    const producer = producerId < 0 ? {} : { producerId, producerEpoch: 0, baseSequence: at }
+    const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()), ...producer }, [
+      { key: Buffer.from('k'), value: Buffer.from('v') },
+    ])
+    assert.equal((await produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, batch)).errorCode, 0)
+  }
+}
+
+function logOf(world: ClusterWorld, id: number, topic: string) {
+  return [...(world.node(id).incarnation?.broker.partitions ?? [])].find((it) => it.topic === topic)?.log ?? assert.fail('no log')
+}
+
+async function fill(world: ClusterWorld): Promise<void> {
+  const all = [1, 2, 3]
+  for (const topic of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) await create(world, topic, all, { 'cleanup.policy': 'compact' })
+  const topics = { plain: {}, compacted: { 'cleanup.policy': 'compact', 'segment.ms': '1' }, tiered, gone: tiered }
+  for (const [topic, settings] of Object.entries(topics)) await create(world, topic, all, settings)
+  await create(world, 'sole', [1])
+  for (const topic of [...Object.keys(topics), 'sole']) await write(world, topic)
+  const offsets = [{ name: 'plain', partitions: [{ partitionIndex: 0, committedOffset: 2, committedMetadata: '' }] }]
+  await ask(world, 1, apis.offsetCommit, { groupId: 'g', memberId: '', topics: offsets }, 9)
+  await ask(world, 1, apis.initProducerId, { transactionalId: 'id', transactionTimeoutMs: 1_000 }, 4)
+  await world.until(() => logOf(world, 1, 'tiered').localLogStartOffset === 3, 20_000)
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: 'gone' }], timeoutMs: 1_000 })
+  await world.clock.advance(1_000)
+}
+
+async function keptBy1(world: ClusterWorld) {
+  const { groups } = await ask(world, 1, apis.offsetFetch, { groups: [{ groupId: 'g', topics: null }] }, 9)
+  const { transactionStates } = await ask(world, 1, apis.listTransactions, { stateFilters: [], producerIdFilters: [] })
+  return {
+    plain: world.recordsOf(1, 'plain', 0).length,
+    sole: world.recordsOf(1, 'sole', 0).length,
+    compacted: world.recordsOf(1, 'compacted', 0).length,
+    tiered: 3 - logOf(world, 1, 'tiered').logStartOffset,
+    offsets: groups[0]?.topics.length,
+    transactionalIds: transactionStates.length,
+    deletedLogs: world
+      .node(1)
+      .disk.list('/data/1')
+      .filter((it) => it.startsWith('gone')).length,
+    deletedFolders: remoteDeletionsOf(world.image()).filter((it) => !it.isStarted).length,
+  }
+}
+
+const everything = { plain: 3, sole: 3, compacted: 3, tiered: 3, offsets: 1, transactionalIds: 1, deletedLogs: 1, deletedFolders: 1 }
+const nothing = { plain: 0, sole: 0, compacted: 2, tiered: 0, offsets: 0, transactionalIds: 0, deletedLogs: 0, deletedFolders: 0 }
+
+function shiftClocks(world: ClusterWorld, ids: readonly number[], ms: number): void {
+  for (const id of ids) world.node(id).clock.wallShiftMs = ms
+}
+
+async function warningsOf(world: ClusterWorld) {
+  const client = world.admin()
+  return evaluateHealth(await world.run(readFullHealthState(client)).finally(client.close)).warnings.filter((it) =>
+    it.kind.endsWith('-differ'),
+  )
+}
+
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`${quorum}: a clock that is ahead deletes nothing until a second one agrees, and health names it`, async () => {
+    const world = new ClusterWorld(3, 1, properties, { quorum })
+    await world.startAll()
+    await fill(world)
+    assert.deepEqual(await warningsOf(world), [])
+    shiftClocks(world, [1], 8 * hourMs)
+    await world.clock.advance(4_000)
+    assert.deepEqual(await keptBy1(world), everything)
+    assert.ok(world.lines.some((it) => /node 1 warn retention-disagreement.* 28800 s ahead of/.test(it)))
+    const [warning, ...others] = await warningsOf(world)
+    assert.deepEqual([warning?.kind, warning?.nodes, others], ['clocks-differ', [1], []])
+    assert.match(warning?.message ?? '', /broker 1 is 28800 s ahead of that of brokers 2 and 3/)
+
+    shiftClocks(world, [2], 8 * hourMs)
+    await world.clock.advance(4_000)
+    assert.deepEqual(await keptBy1(world), nothing)
+    assert.match((await warningsOf(world))[0]?.message ?? '', /broker 3 is 28800 s behind/)
+  })
+
+test('short limits on one broker delete nothing', async () => {
+  const world = new ClusterWorld(3, 1, properties)
+  const short = new ClusterWorld(3, 1, { ...properties, ...limitsOf(10_000) })
+  world.reconfigure(1, short.node(1).config)
+  await world.startAll()
+  await fill(world)
+  shiftClocks(world, [1, 2, 3], hourMs / 2)
+  await world.clock.advance(4_000)
+  assert.deepEqual(await keptBy1(world), everything)
+  assert.deepEqual([...new Set((await warningsOf(world)).map((it) => it.nodes.join()))], ['1'])
+})
+
+test('a short producer.id.expiration.ms on one broker forgets no producer', async () => {
+  const world = new ClusterWorld(3, 1, { ...properties, 'producer.id.expiration.ms': '%id0000' })
+  await world.startAll()
+  await create(world, 't', [1, 2, 3])
+  await write(world, 't', 7)
+  await world.clock.advance(15_000)
+  assert.ok(logOf(world, 1, 't').hasProducer(7))
+  await world.clock.advance(7_000)
+  assert.ok(!logOf(world, 1, 't').hasProducer(7) && !logOf(world, 3, 't').hasProducer(7))
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`${quorum}: the last running broker waits for twelve checks before it decides alone`, async () => {
+    const world = new ClusterWorld(2, 1, properties, { quorum, controllers: quorum === 'kraft' ? 1 : 2 })
+    await world.startAll()
+    await create(world, 't', [1, 2])
+    await write(world, 't')
+    await world.stop(2)
+    shiftClocks(world, [1], 8 * hourMs)
+    await world.clock.advance(5_000)
+    assert.equal(world.recordsOf(1, 't', 0).length, 3)
+    await world.until(() => world.recordsOf(1, 't', 0).length === 0, 3_000)
+  })
+
+/** Node 1 is only a controller. */
+async function startBrokers(options: ClusterWorldOptions = {}): Promise<ClusterWorld> {
+  const world = new ClusterWorld(4, 1, properties, { quorum: 'kraft', controllers: 1, hasSeparateRoles: true, ...options })
+  await world.startAll()
+  await create(world, 't', [2, 3, 4], { 'retention.ms': '20000' })
+  await write(world, 't')
+  return world
+}
+
+const countsOf = (world: ClusterWorld, topic = 't'): number[] => [2, 3, 4].map((id) => world.recordsOf(id, topic, 0).length)
+
+test('retention continues without a controller, also for a sole replica', async () => {
+  const world = await startBrokers()
+  await create(world, 'sole', [2], { 'retention.ms': '20000' })
+  await write(world, 'sole')
+  world.kill(1)
+  await world.clock.advance(22_000)
+  assert.deepEqual([countsOf(world), world.recordsOf(2, 'sole', 0).length], [[0, 0, 0], 0])
+})
+
+test('two brokers that are cut off from the controller do not outvote a raised retention', async () => {
+  const world = await startBrokers()
+  for (const id of [3, 4]) {
+    world.network.change(placeOf(id), placeOf(1), { blocked: true })
+    world.network.change(placeOf(1), placeOf(id), { blocked: true })
+  }
+  const configs = [{ name: 'retention.ms', configOperation: 0, value: '-1' }]
+  await ask(world, 2, apis.incrementalAlterConfigs, {
+    resources: [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }],
+    validateOnly: false,
+  })
+  await world.clock.advance(30_000)
+  assert.deepEqual(countsOf(world), [3, 3, 3])
+})
+
+test('a broker with a session ignores the votes of brokers without one', async () => {
+  const outdated = (handlers: Handlers, id: number): Handlers => ({
+    ...handlers,
+    describeRetention: async (request, context) => {
+      const response = await handlers.describeRetention?.(request, context)
+      return typeof response === 'object' ? { ...response, isCurrent: id === 2 } : assert.fail('no response')
+    },
+  })
+  const world = await startBrokers({ wrapHandlers: outdated })
+  await world.clock.advance(22_000)
+  assert.equal(countsOf(world)[0], 3)
+  assert.ok(world.lines.some((it) => /node 2 info retention-waits.*broker 3, 4 has not reported/.test(it)))
+})
+
+test('beside brokers that cannot vote, records expire while there is a controller', async () => {
+  const world = await startBrokers({ wrapHandlers: ({ describeRetention: _votes, ...others }) => others })
+  await world.clock.advance(22_000)
+  assert.deepEqual(countsOf(world), [0, 0, 0])
+  await write(world, 't')
+  world.kill(1)
+  await world.clock.advance(30_000)
+  assert.deepEqual(countsOf(world), [3, 3, 3])
+})

@@ -1,0 +1,66 @@
+// Bugs in the agreement of replicas on deletions by time (decision 0196).
+const rule = [{ test: 'broker/retention/agreed-limits.test.ts' }]
+const cluster = [{ test: 'broker/retention/retention-agreement.test.ts' }]
+const simulation = [{ test: 'sim/retention/simulation.test.ts' }]
+
+const limits = 'broker/retention/agreed-limits.ts'
+const agreement = 'broker/retention/retention-agreement.ts'
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const retentionMutants = [
+  {
+    name: 'each replica applies its own retention',
+    history: 'A follower whose clock was ahead for four seconds made all replicas delete their records',
+    rule: 'RET-1',
+    edits: [
+      {
+        file: 'broker/log-tasks/background-tasks.ts',
+        find: 'replica.highWatermark, limits.now, limits)\n',
+        replace: 'replica.highWatermark, this.clock.wall())\n',
+      },
+    ],
+    detectors: simulation,
+  },
+  {
+    name: 'each replica removes tombstones by its own settings',
+    history: 'The removal lasts, and the replica may lead later',
+    rule: 'RET-1',
+    edits: [{ file: 'log/compaction/cleaner.ts', find: 'options.limits ?? log.config', replace: 'log.config' }],
+    detectors: simulation,
+  },
+  {
+    name: 'a sole replica asks no other broker',
+    history: 'The ISR of two replicas has one member during each restart',
+    rule: 'RET-1',
+    edits: [{ file: agreement, find: 'this.brokersOfOtherHosts(replicas)', replace: '[]' }],
+    detectors: cluster,
+  },
+  {
+    name: 'a sole replica decides alone when the votes are late',
+    history: 'A pause of the broker makes all its requests time out',
+    rule: 'RET-1',
+    edits: [{ file: limits, find: " && ![...poll.votes.values()].includes('silent')", replace: '' }],
+    detectors: rule,
+  },
+  {
+    name: 'the first broker that registers again decides alone',
+    history: 'After an outage of the quorum, the other brokers were fenced for a moment',
+    rule: 'RET-1',
+    edits: [{ file: agreement, find: 'awaitsOthers: this.awaitsOthers()', replace: 'awaitsOthers: false' }],
+    detectors: cluster,
+  },
+  {
+    name: 'a majority without a controller deletes',
+    history: 'Two brokers that are cut off together miss a raised retention',
+    rule: 'RET-1',
+    edits: [{ file: limits, find: 'poll.hasSession || poll.isDiskFull ?', replace: 'true ?' }],
+    detectors: cluster,
+  },
+  {
+    name: 'retention waits for the controller',
+    history: 'An outage of the quorum filled a disk, and stopped the writes of other topics',
+    rule: 'RET-2',
+    edits: [{ file: limits, find: 'hasWholeIsr && allVotes(poll).length > 1', replace: 'false' }],
+    detectors: cluster,
+  },
+]
