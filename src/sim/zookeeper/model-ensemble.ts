@@ -173,6 +173,17 @@ export class ModelEnsemble implements LeaderSide {
     this.network.thaw(where.host, where.port)
   }
 
+  /**
+   * Cuts the leader off from the other servers, whose connections to it are reset. They elect a successor at once. The old leader notices
+   * only after `syncLimitMs`, and until then responds to reads and syncs from its own data (Leader.processSync asks no follower).
+   */
+  cutOffLeader(): void {
+    const leader = this.member(this.leadingAt)
+    leader.isolatedUntil = this.clock.mono() + this.syncLimitMs
+    this.loseLeader()
+    for (const member of this.members) if (member.role === 'following') member.startLooking(this.clock)
+  }
+
   /** Makes the leader expire a session early. Returns whether it did. */
   expire(session: bigint): boolean {
     if (this.leadingAt === -1 || !this.sessions.takeOne(session)) return false
@@ -235,6 +246,7 @@ export class ModelEnsemble implements LeaderSide {
 
   private beatOfLeader(leader: ModelMember): void {
     const now = this.clock.mono()
+    if (now < leader.isolatedUntil) return
     let followers = 1
     for (const member of this.members) {
       if (member.role !== 'following' || member.epoch !== leader.epoch) continue

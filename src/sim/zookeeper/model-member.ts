@@ -41,6 +41,8 @@ export class ModelMember implements ServerSide {
   /** The time of the last contact between this follower and its leader. Both update it. */
   lastContactAt: Millis = 0
   lookingSince: Millis = 0
+  /** Until this time, a leader does not notice that its followers have left. */
+  isolatedUntil: Millis = -Infinity
   /** Incremented when the server is killed, which cancels its earlier timers. */
   generation = 0
   /** Includes connections that it closed at once. */
@@ -98,6 +100,7 @@ export class ModelMember implements ServerSide {
   }
 
   private stopServing(): void {
+    this.isolatedUntil = -Infinity
     this.toLeader?.close()
     this.fromLeader?.close()
     this.toLeader = null

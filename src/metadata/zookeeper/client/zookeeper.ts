@@ -41,7 +41,10 @@ export interface ZooKeeper {
   get(path: string): Promise<ZNode>
   exists(path: string): Promise<ZNodeStat | null>
   children(path: string): Promise<readonly string[]>
-  /** Resolves once this session's server has applied everything that the leader had applied when it received the request. */
+  /**
+   * Resolves once this session's server has applied everything that its leader had applied when it received the request. It needs no
+   * quorum, so that leader may have been replaced. A `multi` needs one.
+   */
   sync(path: string): Promise<void>
   /**
    * A persistent, recursive watch: all changes at `path` and below reach `onWatch` until the session ends, also across connections. Restoring

@@ -15,7 +15,7 @@ import { salvageMetadata } from '../znodes/salvage.ts'
 import { type StoredLog, storedLogText } from '../znodes/stored-log.ts'
 import { ZnodePlan, type ZnodeTree } from '../znodes/znode-tree.ts'
 import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../client/zookeeper.ts'
-import { type Elected, isLatestElection, missingParents } from './election.ts'
+import { confirmElection, type Elected, isLatestElection, missingParents } from './election.ts'
 import { snapshotBatches } from '../../quorum/snapshot-file.ts'
 import { type SnapshotToServe, snapshotToServe } from './metadata-feed.ts'
 import { retryTransient, withRetries } from './retry.ts'
@@ -69,8 +69,9 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
   if (loaded === null) return null
   const { endOffset: offset, epoch, timestamp } = loaded.stored
   const snapshot = await snapshotToServe(ports.clock, { offset, epoch }, timestamp, snapshotBatches(loaded.image.toRecords()))
-  // The leader's lease starts from this read, and large metadata takes seconds to parse and encode.
-  return (await isLatestElection(withRetries(ports.clock, zk), elected.epochVersion)) ? { ...loaded, snapshot } : null
+  // The leader's lease starts from this confirmation, and large metadata takes seconds to parse and encode.
+  const isLatest = await retryTransient(ports.clock, () => confirmElection(zk, elected.epochVersion))
+  return isLatest ? { ...loaded, snapshot } : null
 }
 
 async function loadMetadata(

@@ -169,6 +169,21 @@ export async function isLatestElection(zk: Pick<ZooKeeper, 'get'>, epochVersion:
   return (await zk.get(paths.controllerEpoch)).stat.version === epochVersion
 }
 
+/**
+ * Whether no other node had been elected at the time of the call. A read cannot show that, even after a `sync`: a ZooKeeper leader that
+ * has lost its followers responds to both until it notices (Leader.processSync). A multi needs a quorum, and costs one entry in the
+ * ensemble's log. Its check needs only the right to read. Rejects with ZooKeeperError.
+ */
+export async function confirmElection(zk: Pick<ZooKeeper, 'multi'>, epochVersion: number): Promise<boolean> {
+  try {
+    await zk.multi([{ op: 'check', path: paths.controllerEpoch, version: epochVersion }])
+    return true
+  } catch (error) {
+    if (!isLostRace(error)) throw error
+    return false
+  }
+}
+
 /** Deletes the election znodes that this session owns. Rejects with ZooKeeperError. */
 export async function stepDown(zk: ZooKeeper): Promise<void> {
   const epoch = await zk.exists(paths.controllerEpoch)

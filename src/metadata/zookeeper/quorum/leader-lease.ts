@@ -6,16 +6,16 @@ export interface LeaderLeaseOptions {
   readonly timeoutMs: Millis
   /** The other registered controllers. */
   readonly standbys: () => readonly NodeId[]
-  /** Reads from ZooKeeper whether this term is still the latest. Rejects with ZooKeeperError. */
+  /** Asks a quorum of ZooKeeper's servers whether this term is still the latest. Rejects with ZooKeeperError. */
   readonly isLatest: () => Promise<boolean>
 }
 
-/** Limits the reads that wait for an unreachable ensemble. */
-const readsMax = 1_000
+/** Limits the checks that wait for an unreachable ensemble. */
+const checksMax = 1_000
 
 /**
  * Limits how long a leader that a majority has replaced still responds to heartbeats, like KRaft's check-quorum (decision 0075). Fetches
- * from half of the controllers extend the lease, and so does a read from ZooKeeper. Only the read renews an expired lease, because a
+ * from half of the controllers extend the lease, and so does a check in ZooKeeper. Only the check renews an expired lease, because a
  * process that resumes after a pause receives old fetches.
  */
 export class LeaderLease {
@@ -23,10 +23,10 @@ export class LeaderLease {
   private readonly options: LeaderLeaseOptions
   private readonly fetchedAt = new Map<NodeId, Millis>()
   private renewedAt: Millis
-  private reads = 0
+  private checks = 0
   private timer: Timer | null = null
 
-  /** The caller has just read that its term is the latest. */
+  /** The caller has just confirmed that its term is the latest. */
   constructor(clock: Clock, options: LeaderLeaseOptions) {
     this.clock = clock
     this.options = options
@@ -40,13 +40,13 @@ export class LeaderLease {
   }
 
   /**
-   * Whether no majority had replaced this leader at the time of the call. A slow read cannot keep the lease, which expires before the read
+   * Whether no majority had replaced this leader at the time of the call. A slow check cannot keep the lease, which expires before the check
    * returns. It still justifies one heartbeat response, because a broker counts its own lease from the sending of the heartbeat.
    */
   async confirm(): Promise<boolean> {
     if (this.isHeld) return true
     const now = this.clock.mono()
-    if (this.reads < readsMax) await this.read(now)
+    if (this.checks < checksMax) await this.check(now)
     return this.renewedAt >= now
   }
 
@@ -63,18 +63,18 @@ export class LeaderLease {
     const now = this.clock.mono()
     const latestFirst = [now, ...standbys().map((id) => this.fetchedAt.get(id) ?? this.renewedAt)].sort((a, b) => b - a)
     if (this.isHeld) this.renewedAt = Math.max(this.renewedAt, Math.min(...latestFirst.slice(0, Math.ceil(latestFirst.length / 2))))
-    if (now - this.renewedAt >= timeoutMs / 2 && this.reads === 0) void this.read(now)
+    if (now - this.renewedAt >= timeoutMs / 2 && this.checks === 0) void this.check(now)
     this.timer = this.clock.after(Math.ceil(timeoutMs / 4), () => this.renew())
   }
 
-  private async read(sentAt: Millis): Promise<void> {
-    this.reads += 1
+  private async check(sentAt: Millis): Promise<void> {
+    this.checks += 1
     try {
       if (await this.options.isLatest()) this.renewedAt = Math.max(this.renewedAt, sentAt)
     } catch (error) {
       if (!(error instanceof ZooKeeperError)) throw error
     } finally {
-      this.reads -= 1
+      this.checks -= 1
     }
   }
 }

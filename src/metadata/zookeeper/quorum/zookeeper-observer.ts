@@ -1,7 +1,7 @@
 import type { Timer } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { paths } from '../znodes/paths.ts'
-import { activeControllerIn, type AliveBroker, brokerIdPath, brokerIdText } from '../znodes/registration.ts'
+import { type ActiveController, activeControllerIn, type AliveBroker, brokerIdPath, brokerIdText } from '../znodes/registration.ts'
 import { ZnodeError } from '../znodes/json.ts'
 import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
 import type { MetadataObserver, ObservedCluster } from '../../quorum/metadata-observer.ts'
@@ -45,7 +45,7 @@ const silentMsMax: Millis = 1_500
  * 2. The znode is created after the controller has registered the broker, and again in every new session. It replaces a znode left by an
  *    earlier process with this id, because the controller's registration admits only one of two processes.
  * 3. `sessionUntil` is the earliest local time at which the session could expire. The active controller fences the broker on expiry.
- * 4. If the known controller is silent and an up-to-date server names one of an earlier epoch, the ensemble was restored. The observer then
+ * 4. If the known controller is silent and a server with a quorum names one of an earlier epoch, the ensemble was restored. The observer then
  *    reloads the metadata from that controller.
  */
 export class ZooKeeperObserver implements MetadataObserver {
@@ -174,14 +174,11 @@ export class ZooKeeperObserver implements MetadataObserver {
 
   private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
     try {
-      const { known } = this
-      const isSilent = known.id !== NO_NODE && this.follower.silentForMs >= silentMsMax
-      if (isSilent) await zk.sync(paths.activeController)
       const [node, own] = await Promise.all([getOrNull(zk, paths.activeController), zk.exists(brokerIdPath(this.nodeId))])
       if (zk !== this.session.zk || this.stopped) return true
       if (own === null) this.registered = false
       try {
-        if (node !== null) this.onActive(textOf(node), isSilent && known === this.known)
+        if (node !== null) await this.onActive(zk, activeControllerIn(textOf(node)))
       } finally {
         if (this.alive !== null && !this.registered) await this.createZnode(zk, this.alive)
       }
@@ -209,12 +206,25 @@ export class ZooKeeperObserver implements MetadataObserver {
     })
   }
 
-  /** `isLatest`: the znode was read after a sync, and the known controller was known before that. */
-  private onActive(text: string, isLatest: boolean): void {
-    const { id, epoch, host, port } = activeControllerIn(text)
-    if (isLatest && (epoch < this.known.epoch || (epoch === this.known.epoch && id !== this.known.id))) this.reload()
-    if (epoch <= this.known.epoch) return
-    this.followLeader({ id, epoch, endpoint: { host, port } })
+  private async onActive(zk: ZooKeeper, active: ActiveController): Promise<void> {
+    const { id, epoch, host, port } = active
+    if (epoch > this.known.epoch) this.followLeader({ id, epoch, endpoint: { host, port } })
+    else if (this.suggestsRestore(active)) await this.reloadIfRestored(zk)
+  }
+
+  private suggestsRestore({ id, epoch }: ActiveController): boolean {
+    const { known } = this
+    if (known.id === NO_NODE || this.follower.silentForMs < silentMsMax) return false
+    return epoch < known.epoch || (epoch === known.epoch && id !== known.id)
+  }
+
+  /** Rule 4. A stale server also names an earlier controller, so this reads the znode again after a quorum operation. */
+  private async reloadIfRestored(zk: ZooKeeper): Promise<void> {
+    const { known } = this
+    await zk.multi([{ op: 'check', path: paths.activeController, version: -1 }])
+    const node = await getOrNull(zk, paths.activeController)
+    if (node === null || known !== this.known || zk !== this.session.zk) return
+    if (this.suggestsRestore(activeControllerIn(textOf(node)))) this.reload()
   }
 
   /** Callers pass only higher epochs, so the observer returns to an earlier one only through `reload` (ZK-2). */

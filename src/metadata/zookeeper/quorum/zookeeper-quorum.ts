@@ -18,7 +18,7 @@ import {
 import type { QuorumDescription, OutboundResponse, RaftVoter } from '../../quorum/raft-node-options.ts'
 import { AliveBrokers } from './alive-brokers.ts'
 import { Candidacy } from './candidacy.ts'
-import { type Elected, type ForeignEnsembleError, isLatestElection } from './election.ts'
+import { confirmElection, type Elected, type ForeignEnsembleError } from './election.ts'
 import { ControllerSearch, type KnownController, registeredControllers } from './controller-search.ts'
 import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
 import { FeedServer } from './feed-server.ts'
@@ -408,8 +408,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.lease = new LeaderLease(this.ports.clock, {
       timeoutMs: this.silenceMsMax,
       standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
-      // A session's requests execute in order, so the read follows the sync without a second round trip.
-      isLatest: () => Promise.all([zk.sync(paths.controllerEpoch), isLatestElection(zk, elected.epochVersion)]).then(([, it]) => it),
+      isLatest: () => confirmElection(zk, elected.epochVersion),
     })
     const { clock, log } = this.ports
     const { watch } = this

@@ -27,6 +27,8 @@ const replaced = {
   durable: false,
 }
 
+const staleServer = [{ test: 'metadata/zookeeper/quorum/stale-server.test.ts' }]
+
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const ensembleMutants = [
   {
@@ -46,5 +48,31 @@ export const ensembleMutants = [
       },
     ],
     detectors: [{ simulation: 'cluster', seeds: 40, overrides: replaced }],
+  },
+  {
+    name: 'a controller confirms its lease with a sync and a read',
+    history: 'ZooKeeper’s sync asks no follower, so a leader without a quorum returns stale data',
+    rule: 'ZK-4',
+    edits: [
+      {
+        file: 'metadata/zookeeper/quorum/election.ts',
+        find: "await zk.multi([{ op: 'check', path: paths.controllerEpoch, version: epochVersion }])",
+        replace: 'await zk.sync(paths.controllerEpoch); if (!(await isLatestElection(zk, epochVersion))) return false',
+      },
+    ],
+    detectors: staleServer,
+  },
+  {
+    name: 'a broker takes a stale ZooKeeper server for a restored ensemble',
+    history: 'ZooKeeper’s sync asks no follower, so a leader without a quorum returns stale data',
+    rule: 'ZK-2',
+    edits: [
+      {
+        file: 'metadata/zookeeper/quorum/zookeeper-observer.ts',
+        find: "await zk.multi([{ op: 'check', path: paths.activeController, version: -1 }])",
+        replace: 'await zk.sync(paths.activeController)',
+      },
+    ],
+    detectors: staleServer,
   },
 ]
