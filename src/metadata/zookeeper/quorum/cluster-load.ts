@@ -1,6 +1,6 @@
 import type { Clock, Entropy, Log } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
-import type { Epoch, Timestamp } from '../../../base/units.ts'
+import type { Epoch, Millis, Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../image.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
@@ -40,6 +40,8 @@ export interface LoadedCluster extends Pick<LoadedZnodes, 'logVersion' | 'redo' 
   readonly stored: StoredLog
   readonly image: ImageInZnodes
   readonly snapshot: SnapshotToServe
+  /** No other node had been elected at this monotonic time. */
+  readonly confirmedAt: Millis
   readonly differences: ZnodeDifferences
 }
 
@@ -70,8 +72,9 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
   const { endOffset: offset, epoch, timestamp } = loaded.stored
   const snapshot = await snapshotToServe(ports.clock, { offset, epoch }, timestamp, snapshotBatches(loaded.image.toRecords()))
   // The leader's lease starts from this confirmation, and large metadata takes seconds to parse and encode.
+  const confirmedAt = ports.clock.mono()
   const isLatest = await retryTransient(ports.clock, () => confirmElection(zk, elected.epochVersion))
-  return isLatest ? { ...loaded, snapshot } : null
+  return isLatest ? { ...loaded, snapshot, confirmedAt } : null
 }
 
 async function loadMetadata(
@@ -79,7 +82,7 @@ async function loadMetadata(
   zk: ZooKeeper,
   elected: Elected,
   candidate: Candidate,
-): Promise<Omit<LoadedCluster, 'snapshot'> | null> {
+): Promise<Omit<LoadedCluster, 'snapshot' | 'confirmedAt'> | null> {
   const requests = withRetries(ports.clock, zk)
   const { tree: found, stored, ...loaded } = await loadZnodes(toleratingHidden(requests), await missingParents(requests))
   if (!(await isLatestElection(requests, elected.epochVersion))) return null

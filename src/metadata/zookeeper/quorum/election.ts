@@ -172,7 +172,7 @@ export async function isLatestElection(zk: Pick<ZooKeeper, 'get'>, epochVersion:
 /**
  * Whether no other node had been elected at the time of the call. A read cannot show that, even after a `sync`: a ZooKeeper leader that
  * has lost its followers responds to both until it notices (Leader.processSync). A multi needs a quorum, and costs one entry in the
- * ensemble's log. Its check needs only the right to read. Rejects with ZooKeeperError.
+ * ensemble's log. Its check needs only the right to read, and is valid only inside a multi. Rejects with ZooKeeperError.
  */
 export async function confirmElection(zk: Pick<ZooKeeper, 'multi'>, epochVersion: number): Promise<boolean> {
   try {

@@ -10,9 +10,6 @@ export interface LeaderLeaseOptions {
   readonly isLatest: () => Promise<boolean>
 }
 
-/** Limits the checks that wait for an unreachable ensemble. */
-const checksMax = 1_000
-
 /**
  * Limits how long a leader that a majority has replaced still responds to heartbeats, like KRaft's check-quorum (decision 0075). Fetches
  * from half of the controllers extend the lease, and so does a check in ZooKeeper. Only the check renews an expired lease, because a
@@ -23,14 +20,15 @@ export class LeaderLease {
   private readonly options: LeaderLeaseOptions
   private readonly fetchedAt = new Map<NodeId, Millis>()
   private renewedAt: Millis
-  private checks = 0
+  /** Each check is a write that delays the session's metadata writes, so only one is in flight. */
+  private pendingCheck: Promise<void> | null = null
   private timer: Timer | null = null
 
-  /** The caller has just confirmed that its term is the latest. */
-  constructor(clock: Clock, options: LeaderLeaseOptions) {
+  /** `confirmedAt` is the send time of a check that has confirmed the term. */
+  constructor(clock: Clock, confirmedAt: Millis, options: LeaderLeaseOptions) {
     this.clock = clock
     this.options = options
-    this.renewedAt = clock.mono()
+    this.renewedAt = confirmedAt
     this.renew()
   }
 
@@ -46,7 +44,9 @@ export class LeaderLease {
   async confirm(): Promise<boolean> {
     if (this.isHeld) return true
     const now = this.clock.mono()
-    if (this.checks < checksMax) await this.check(now)
+    // A check that was sent before this call proves too little. The calls that wait for it share the next one.
+    if (this.pendingCheck !== null) await this.pendingCheck
+    if (this.renewedAt < now) await this.check()
     return this.renewedAt >= now
   }
 
@@ -63,18 +63,21 @@ export class LeaderLease {
     const now = this.clock.mono()
     const latestFirst = [now, ...standbys().map((id) => this.fetchedAt.get(id) ?? this.renewedAt)].sort((a, b) => b - a)
     if (this.isHeld) this.renewedAt = Math.max(this.renewedAt, Math.min(...latestFirst.slice(0, Math.ceil(latestFirst.length / 2))))
-    if (now - this.renewedAt >= timeoutMs / 2 && this.checks === 0) void this.check(now)
+    if (now - this.renewedAt >= timeoutMs / 2) void this.check()
     this.timer = this.clock.after(Math.ceil(timeoutMs / 4), () => this.renew())
   }
 
-  private async check(sentAt: Millis): Promise<void> {
-    this.checks += 1
+  private check(): Promise<void> {
+    this.pendingCheck ??= this.sendCheck().finally(() => (this.pendingCheck = null))
+    return this.pendingCheck
+  }
+
+  private async sendCheck(): Promise<void> {
+    const sentAt = this.clock.mono()
     try {
       if (await this.options.isLatest()) this.renewedAt = Math.max(this.renewedAt, sentAt)
     } catch (error) {
       if (!(error instanceof ZooKeeperError)) throw error
-    } finally {
-      this.checks -= 1
     }
   }
 }

@@ -405,7 +405,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const { epoch } = elected
     this.follower.stop()
     this.leaderWatch.onElected()
-    this.lease = new LeaderLease(this.ports.clock, {
+    this.lease = new LeaderLease(this.ports.clock, loaded.confirmedAt, {
       timeoutMs: this.silenceMsMax,
       standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
       isLatest: () => confirmElection(zk, elected.epochVersion),
