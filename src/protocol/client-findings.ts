@@ -8,6 +8,7 @@ export const clientFindingKinds = [
   'producer-state-lost',
   'hanging-transaction',
   'offset-beyond-log-end',
+  'records-past-retention',
   'share-records-expiring',
   'share-records-lost',
   'share-partition-stalled',

@@ -163,9 +163,9 @@ export class Operator {
   }
 }
 
-/** The warning about a past unclean election stays for a day, and has no remedy. */
+/** The warnings about a past unclean election and about restored old records end only with time. */
 function findingsOf({ problems, warnings }: Health): readonly Problem[] {
-  return [...problems, ...warnings.filter((it) => it.kind !== 'unclean-recovery')]
+  return [...problems, ...warnings.filter((it) => it.kind !== 'unclean-recovery' && it.kind !== 'records-past-retention')]
 }
 
 function isClear(report: Health | null): boolean {

@@ -36,7 +36,8 @@ async function oneBroker(properties: Readonly<Record<string, string>>): Promise<
     ...properties,
   })
   await world.startAll()
-  await createTopic(world, 't', 1, {}, 2)
+  // The test batches have timestamps in 1970.
+  await createTopic(world, 't', 1, { 'retention.ms': '-1' }, 2)
   for (const keyType of [0, 1]) await ask(world, 1, apis.findCoordinator, { keyType, coordinatorKeys: ['a'] })
   await world.clock.advance(500)
   return world
