@@ -6,7 +6,6 @@ metadata:
   labels:
     app.kubernetes.io/name: odradek
   annotations:
-    odradek.io/durability: replication
     odradek.io/render: 98fda3ce1983a541
 spec:
   serviceName: odradek-headless
@@ -115,6 +114,8 @@ spec:
               value: "/var/lib/kafka/data/log"
             - name: KAFKA_MIN_INSYNC_REPLICAS
               value: "2"
+            - name: KAFKA_ODRADEK_DURABILITY_DEFAULT
+              value: "fsync"
             - name: KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS
               value: "900000"
             - name: KAFKA_PROCESS_ROLES

@@ -59,6 +59,7 @@ export const ownSupport: Support = {
 
 const keysAfter060 = [
   clusterNameKey.name,
+  'odradek.durability.default',
   'odradek.internal.topic.protection.enable',
   'odradek.queue.timers.enable',
   'odradek.unclean.recovery.wait.ms',

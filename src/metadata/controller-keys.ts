@@ -1,6 +1,7 @@
 import type { ConfigLayer } from '../config/primitives.ts'
 import { isDeletedEpochsKey } from './deleted-epochs.ts'
 import { lastBackupsKey } from './last-backups.ts'
+import { createdDurableKey } from './created-durable.ts'
 import { isMirrorKey } from './mirrors.ts'
 import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
@@ -14,6 +15,7 @@ export function isControllerKey(name: string): boolean {
     isTimelineKey(name) ||
     isDeletedEpochsKey(name) ||
     name === schemaIdsKey ||
+    name === createdDurableKey ||
     name === lastBackupsKey
   )
 }

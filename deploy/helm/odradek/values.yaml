@@ -22,8 +22,8 @@ replicas: null
 # The default is derived from the namespace, the name and the number of controllers.
 clusterId: ''
 
-# fsync or replication. With fsync, acknowledged records survive a power loss on all machines. Set it for a new cluster.
-# If empty, an installation uses replication, and an upgrade keeps the choice.
+# fsync or replication. With fsync, acknowledged records survive a power loss on all machines. replication is faster.
+# If empty, a new cluster uses fsync, and an existing one keeps its mode.
 durability: ''
 
 # Broker settings, such as num.partitions: 6.

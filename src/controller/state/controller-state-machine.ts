@@ -231,7 +231,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     switch (command.api) {
       case 'activate':
         this.activate(now, command.silent ?? null, command.replacedLeadsUntil ?? -Infinity)
-        activate(this.state, command.bootstrap, out)
+        activate(this.state, command.bootstrap, out, this.observer?.log)
         if (command.isElected === true) startTerm(this.state, out)
         return { api: command.api, response: { done: true } }
       case 'fence':

@@ -6,12 +6,12 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
-import { root, runOrThrow, without } from '../../rig/peers.mjs'
+import { without } from '../../rig/peers.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { render, securedValues } from './charts.mjs'
+import { releasedChart, render, securedValues } from './charts.mjs'
 import { startControlPlane } from './control-plane.mjs'
 import { runAsAccount, withSecretsJob } from './secrets-job.mjs'
 import { usualValues } from './usual-values.mjs'
@@ -20,19 +20,12 @@ const skip = without('kubernetes', 'helm') || needsHosts()
 const versions = ['0.5.0', '0.6.0']
 const zoneLabel = 'topology.kubernetes.io/zone'
 
-function releasedChart(version) {
-  const [archive, oldChart] = [join(temporaryDirectory('archive'), 'chart.tar'), temporaryDirectory('chart')]
-  runOrThrow('git', ['archive', '-o', archive, `${releases[version]}:deploy/helm/odradek`], { cwd: root })
-  runOrThrow('tar', ['-xf', archive], { cwd: oldChart })
-  return oldChart
-}
-
 for (const version of versions)
   void test(
     `the chart renders with only ${version}'s defaults, as under --reuse-values, and keeps the immutable fields`,
     { skip: without('helm') || withoutHistory(releases[version]) },
     () => {
-      const [oldChart, newChart] = [releasedChart(version), temporaryDirectory('chart')]
+      const [oldChart, newChart] = [releasedChart(releases[version]), temporaryDirectory('chart')]
       cpSync(chartDirectory, newChart, { recursive: true })
       cpSync(join(oldChart, 'values.yaml'), join(newChart, 'values.yaml'))
       const [before, after] = [oldChart, newChart].map((chart) => {
@@ -48,7 +41,7 @@ for (const version of runsAllVariants ? versions : [])
     const apiServerFlags = { 'authorization-mode': 'RBAC', 'feature-gates': 'PodTopologyLabelsAdmission=true' }
     const controlPlane = await startControlPlane(t, { apiServerFlags })
     const { kubectl, helm } = controlPlane
-    const oldChart = releasedChart(version)
+    const oldChart = releasedChart(releases[version])
 
     const get = async (namespace, ...what) => JSON.parse(await kubectl(['get', ...what, '-n', namespace, '-o', 'json']))
     const list = async (namespace, kinds) => (await get(namespace, kinds, '-l', 'app.kubernetes.io/name=odradek')).items

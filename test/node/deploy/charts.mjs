@@ -4,6 +4,7 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { chartDirectory, helmProgram } from '../../../scripts/lib/helm.mjs'
+import { root, runOrThrow } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
 
 /** Turns on everything that needs no Prometheus Operator. */
@@ -33,6 +34,14 @@ export function render(values, { release = 'odradek', chart = chartDirectory } =
   const env = { ...process.env, GOGC: '800' }
   const output = execFileSync(helmProgram, args, { env, input: JSON.stringify(values), encoding: 'utf8', stdio: 'pipe' })
   return parseAllDocuments(output).map((it) => it.toJS())
+}
+
+/** The directory of a release's chart. @param {string} commit */
+export function releasedChart(commit) {
+  const [archive, directory] = [join(temporaryDirectory('archive'), 'chart.tar'), temporaryDirectory('chart')]
+  runOrThrow('git', ['archive', '-o', archive, `${commit}:deploy/helm/odradek`], { cwd: root })
+  runOrThrow('tar', ['-xf', archive], { cwd: directory })
+  return directory
 }
 
 /** The directory of a chart that depends on Odradek's under each alias. @param {string[]} aliases */

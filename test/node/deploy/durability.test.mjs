@@ -1,5 +1,6 @@
 // @tier integration, full
-// "init --durability" and the chart's `durability` follow the same rules, but have different defaults.
+// @always upgrades
+// "init --durability" and the chart's `durability` follow the same rules. The chart leaves its default to the controller.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -7,13 +8,16 @@ import { describeCluster, init } from '../../../dist/cli/deploy/init.js'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
 import { root, without } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
+import { withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { render } from './charts.mjs'
+import { releasedChart, render } from './charts.mjs'
 import { startControlPlane } from './control-plane.mjs'
 
+const release070 = '2d5772c3'
 const key = 'log.flush.interval.messages'
-const intervalOf = ({ spec }) => spec.template.spec.containers[0].env.find((it) => it.name === 'KAFKA_LOG_FLUSH_INTERVAL_MESSAGES')?.value
+const variableOf = ({ spec }, name) => spec.template.spec.containers[0].env.find((it) => it.name === name)?.value
+const intervalOf = (statefulSet) => variableOf(statefulSet, 'KAFKA_LOG_FLUSH_INTERVAL_MESSAGES')
 
 const flags = { hosts: ['h1'], port: 1, controllerPort: 2, internalPort: 3, httpPort: 4, dataDir: '/data', insecure: true }
 
@@ -26,12 +30,12 @@ function fromChart(durability, interval) {
 }
 
 for (const { name, interval, byDefault, skip } of [
-  { name: 'init', interval: fromInit, byDefault: 'fsync', skip: false },
-  { name: 'the chart', interval: fromChart, byDefault: 'replication', skip: without('helm') },
+  { name: 'init', interval: fromInit, byDefault: '1', skip: false },
+  { name: 'the chart', interval: fromChart, byDefault: undefined, skip: without('helm') },
 ])
   void test(`${name} sets the flush interval, and refuses one that contradicts the choice`, { skip }, () => {
     assert.deepEqual([interval('fsync'), interval('replication')], ['1', undefined])
-    assert.equal(interval(), interval(byDefault))
+    assert.equal(interval(), byDefault)
     assert.deepEqual([interval(undefined, 5), interval('replication', 5), interval('fsync', '1')], ['5', '5', '1'])
     assert.throws(() => interval('fsync', 5), /contradicts/)
     assert.throws(() => interval('replication', 1), /contradicts/)
@@ -65,3 +69,21 @@ if (runsAllVariants)
     }
     assert.deepEqual(intervals, ['1', '1', undefined, undefined])
   })
+
+if (runsAllVariants)
+  void test(
+    'an upgrade of the 0.7.0 chart keeps its fsync, and does not take its default for a choice',
+    { skip: without('kubernetes', 'helm') || needsHosts() || withoutHistory(release070) },
+    async (t) => {
+      const { kubectl, helm } = await startControlPlane(t)
+      for (const { namespace, durability, interval } of [
+        { namespace: 'chosen', durability: 'fsync', interval: '1' },
+        { namespace: 'unset', durability: '', interval: undefined },
+      ]) {
+        await helm(['install', 'odradek', releasedChart(release070), '-n', namespace, '--create-namespace', '--values=-'], { durability })
+        await helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, '--values=-'], { durability: '' })
+        const statefulSet = JSON.parse(await kubectl(['get', 'sts/odradek', '-n', namespace, '-o', 'json']))
+        assert.deepEqual([intervalOf(statefulSet), variableOf(statefulSet, 'KAFKA_ODRADEK_DURABILITY_DEFAULT')], [interval, 'fsync'])
+      }
+    },
+  )

@@ -22,6 +22,7 @@ advertised.listeners: {{ join "," $advertised }}
 listener.security.protocol.map: {{ join "," $protocols }}
 # A subdirectory, because the root of a volume may hold lost+found.
 log.dirs: /var/lib/kafka/data/log
+odradek.durability.default: {{ .Values.durability | default "fsync" }}
 {{- if $tls }}
 inter.broker.listener.name: INTERNAL
 ssl.keystore.type: PEM
@@ -53,15 +54,13 @@ odradek.schema.registry.security.listener.name: {{ first (first $listeners) }}
 {{- end -}}
 
 {{/*
-Without a value, a running cluster keeps its choice. Unlike that of `odradek init`, the default is not fsync: `lookup` finds nothing under
-Argo CD and `helm template`, so that default would switch existing releases.
+Not empty if the pods' own configuration makes them durable: with durability=fsync, and in later upgrades without a value. The default does
+not depend on this, because `lookup` finds nothing under Argo CD and `helm template`. The controller applies it, to a new cluster only.
 */}}
-{{- define "odradek.durability" -}}
-{{- $choice := "replication" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "odradek.name" .) -}}
-{{- $choice = dig "annotations" "odradek.io/durability" "replication" .metadata -}}
-{{- end -}}
-{{- .Values.durability | default $choice -}}
+{{- define "odradek.setsFsync" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "odradek.name" .) -}}
+{{- $kept := dig "metadata" "annotations" "odradek.io/durability" "" $running -}}
+{{- if eq (.Values.durability | default $kept) "fsync" }}true{{ end -}}
 {{- end -}}
 
 {{/* The broker settings that `config` can override, as YAML. */}}
@@ -77,7 +76,7 @@ default.replication.factor: 3
 min.insync.replicas: 2
 odradek.replica.repair.delay.ms: 900000
 {{- end }}
-{{- if eq (include "odradek.durability" .) "fsync" }}
+{{- if include "odradek.setsFsync" . }}
 log.flush.interval.messages: 1
 {{- end }}
 {{- if (.Values.oidc).enabled }}

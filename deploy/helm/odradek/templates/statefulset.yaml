@@ -10,7 +10,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  {{- include "odradek.metadata" (list . (dict "odradek.io/render" (include "odradek.render" .) "odradek.io/durability" (include "odradek.durability" .))) | nindent 2 }}
+  {{- $own := dict "odradek.io/render" (include "odradek.render" .) }}
+  {{- if include "odradek.setsFsync" . }}{{ $_ := set $own "odradek.io/durability" "fsync" }}{{ end }}
+  {{- include "odradek.metadata" (list . $own) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ include "odradek.replicas" . }}

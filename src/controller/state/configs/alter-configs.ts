@@ -13,6 +13,7 @@ import { unsupportedKeyRefusal } from './key-support.ts'
 import { maintenanceRefusal } from './maintenance.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 import { followQueueChanges } from './queue-settings.ts'
+import { type ConfigEntry, withDurabilityDefault } from './durability-default.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
 import { maybeSwitchFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
@@ -44,7 +45,14 @@ export function incrementalAlterConfigs(
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, context: RequestContext, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alterResource(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
+    alterResource(
+      state,
+      resource,
+      (before) => replaceAll(before, withDurabilityDefault(state, resource, configs)),
+      request.validateOnly,
+      context,
+      out,
+    ),
   )
   followQueueChanges(state, out)
   return { responses }
@@ -188,7 +196,7 @@ function applyOperations(
   return after
 }
 
-function replaceAll(before: Values, configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
+function replaceAll(before: Values, configs: readonly ConfigEntry[]): Values | Outcome {
   const after = new Map<string, string>()
   for (const { name, value } of configs) {
     if (after.has(name)) return refused('INVALID_REQUEST', 'Error due to duplicate config keys')

@@ -8,6 +8,9 @@ const controller = [{ test: 'controller/state/partitions/eligible-leaders.test.t
 const full = [{ test: 'broker/log-tasks/full-disks.test.ts' }, { test: 'broker/log-tasks/disk-space-monitor.test.ts' }]
 const corruption = [{ test: 'broker/log-tasks/corruption.test.ts' }]
 
+const defaultFile = 'controller/state/configs/durability-default.ts'
+const defaultTest = [{ test: 'broker/cluster-tests/durability/durability-default.test.ts' }]
+
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const durableMutants = [
   {
@@ -113,5 +116,29 @@ export const durableMutants = [
       },
     ],
     detectors: [...full, { test: 'broker/cluster-tests/clients/produce-and-fetch.test.ts' }],
+  },
+  {
+    name: 'an existing cluster gets the durability of a new one',
+    history: 'Under Argo CD, every render of a chart looks like an installation',
+    rule: 'D-8',
+    edits: [
+      { file: defaultFile, find: "facts.isNewCluster && facts.choice === 'fsync'", replace: "facts.choice === 'fsync'" },
+      { file: defaultFile, find: 'assert(image.brokers.size === 0,', replace: 'assert(true,' },
+    ],
+    detectors: defaultTest,
+  },
+  {
+    name: "a controller removes an operator's cluster-wide durability",
+    history: 'A value that a controller manages has the same key as one that an operator sets',
+    rule: 'D-8',
+    edits: [{ file: defaultFile, find: 'isCreatedDurable(image) && ', replace: '' }],
+    detectors: defaultTest,
+  },
+  {
+    name: 'a missing choice of durability counts as replication',
+    history: 'An earlier chart passes no choice',
+    rule: 'D-8',
+    edits: [{ file: defaultFile, find: "if (choice === 'replication')", replace: "if (choice !== 'fsync')" }],
+    detectors: defaultTest,
   },
 ]

@@ -1,0 +1,50 @@
+// @tier integration
+// @always upgrades
+// Runs the pod of one revision after another on the same volume. The charts are only rendered, as under Argo CD.
+import assert from 'node:assert/strict'
+import { cpSync, existsSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { without } from '../../rig/peers.mjs'
+import { releasedMain, withoutHistory } from '../../rig/released.mjs'
+import { releasedChart, render } from './charts.mjs'
+import { Pods } from './pods.mjs'
+
+const release070 = '2d5772c3'
+const skip = without('helm') || withoutHistory(release070)
+const volumePath = '/var/lib/kafka/data'
+
+/** Returns a function that runs a revision's pod, and resolves with whether its broker is durable. */
+function release(t) {
+  let volume = ''
+  return async ({ isReleased = false, durability = '' }) => {
+    const objects = render({ controllers: 1, durability }, isReleased ? { chart: releasedChart(release070) } : {})
+    const [{ container, start, port }] = await new Pods(t, objects).createNodes()
+    if (isReleased) {
+      rmSync(container.path('/opt/odradek'))
+      symlinkSync(join(releasedMain(release070), '../../..'), container.path('/opt/odradek'))
+    }
+    if (existsSync(volume)) cpSync(volume, container.path(volumePath), { recursive: true })
+    volume = container.path(volumePath)
+    await start()
+    const command = `odradek config describe --broker 0 log.flush.interval.messages -b 127.0.0.1:${port}`
+    const { status, stdout, stderr } = await container.exec(command.split(' '))
+    assert.equal(status, 0, stderr)
+    assert.equal(await container.stop(), 0, container.output)
+    return /^log\.flush\.interval\.messages\s+1\s/m.test(stdout)
+  }
+}
+
+void test('a new installation is durable, also after a return to 0.7.0, until a value says otherwise', { skip }, async (t) => {
+  const isDurable = release(t)
+  assert.equal(await isDurable({}), true)
+  assert.equal(await isDurable({ isReleased: true }), true)
+  assert.equal(await isDurable({ durability: 'replication' }), false)
+})
+
+void test('an installation of 0.7.0 keeps its mode, until a value says otherwise', { skip }, async (t) => {
+  const isDurable = release(t)
+  assert.equal(await isDurable({ isReleased: true }), false)
+  assert.equal(await isDurable({}), false)
+  assert.equal(await isDurable({ durability: 'fsync' }), true)
+})
