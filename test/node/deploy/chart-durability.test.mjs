@@ -6,11 +6,11 @@ import { cpSync, existsSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
-import { releasedMain, withoutHistory } from '../../rig/released.mjs'
+import { releases, releasedMain, withoutHistory } from '../../rig/released.mjs'
 import { releasedChart, render } from './charts.mjs'
 import { Pods } from './pods.mjs'
 
-const release070 = '2d5772c3'
+const release070 = releases['0.7.0']
 const skip = without('helm') || withoutHistory(release070)
 const volumePath = '/var/lib/kafka/data'
 

@@ -8,13 +8,13 @@ import { describeCluster, init } from '../../../dist/cli/deploy/init.js'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
 import { root, without } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
-import { withoutHistory } from '../../rig/released.mjs'
+import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
 import { releasedChart, render } from './charts.mjs'
 import { startControlPlane } from './control-plane.mjs'
 
-const release070 = '2d5772c3'
+const release070 = releases['0.7.0']
 const key = 'log.flush.interval.messages'
 const variableOf = ({ spec }, name) => spec.template.spec.containers[0].env.find((it) => it.name === name)?.value
 const intervalOf = (statefulSet) => variableOf(statefulSet, 'KAFKA_LOG_FLUSH_INTERVAL_MESSAGES')
