@@ -2,8 +2,8 @@
 // a wrong setting or outdated metadata therefore deletes nothing early, and among three it delays nothing either (decision 0196).
 //
 // A broker that no other can check is trusted. So is a majority that is wrong in the same way.
-import { assert, unreachable } from '../../base/assert.ts'
 import type { Millis, NodeId, Timestamp } from '../../base/units.ts'
+import { assertMostAgree } from './agreement-invariant.ts'
 
 /** A broker's clock, and its limits for one topic. A limit of -1 never deletes. */
 export interface RetentionLimits {
@@ -127,25 +127,18 @@ function quorumsOf(poll: Poll): readonly Quorum[] | null {
       return [{ votes: all, needed: all.length }]
     case 'waiting':
       return null
-    default:
-      return unreachable(situation)
   }
 }
 
 /** A lower value deletes more. Returns the lowest value that every quorum allows. */
 function lowestAllowed(quorums: readonly Quorum[], valueOf: (vote: RetentionLimits) => number): number {
-  const allowedBy = ({ votes, needed }: Quorum): number => votes.map(valueOf).sort(ascending)[needed - 1] ?? -Infinity
+  const allowedBy = ({ votes, needed }: Quorum): number => votes.map(valueOf).sort((a, b) => a - b)[needed - 1] ?? -Infinity
   return Math.max(...quorums.map(allowedBy))
 }
 
 /** The same for values that delete more when they are higher. */
 function highestAllowed(quorums: readonly Quorum[], valueOf: (vote: RetentionLimits) => number): number {
   return -lowestAllowed(quorums, (vote) => -valueOf(vote))
-}
-
-/** Subtraction would fail for two infinite values. */
-function ascending(a: number, b: number): number {
-  return a === b ? 0 : a - b
 }
 
 /** The limit as a number that compares correctly. */
@@ -171,12 +164,4 @@ function votesOf({ votes }: Poll, brokers: Iterable<NodeId>): readonly Retention
 
 function allVotes(poll: Poll): readonly RetentionLimits[] {
   return votesOf(poll, poll.votes.keys())
-}
-
-function assertMostAgree(poll: Poll, agreed: RetentionLimits): void {
-  const voters = votingIsr(poll)
-  const votes = votesOf(poll, voters)
-  const byTime = votes.filter((vote) => expiredUntil(vote, 'retentionMs') >= expiredUntil(agreed, 'retentionMs'))
-  const bySize = votes.filter((vote) => amountOf(vote.retentionBytes) <= amountOf(agreed.retentionBytes))
-  assert(Math.min(byTime.length, bySize.length) >= majorityOf(voters), 'retention would delete records that most of the ISR keeps')
 }
