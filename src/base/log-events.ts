@@ -316,6 +316,10 @@ export const logEvents = {
     'transaction-markers-stuck':
       'A transaction cannot complete because a partition does not accept its marker. Restore its leader and ISR.',
     'transaction-marker-fenced': 'A partition rejected a transaction marker because it has seen a newer coordinator or producer epoch.',
+    'transactional-id-recovered':
+      'The coordinator fenced all producers of a transactional id, because [its log may have lost records](guarantees.md#transactions-after-a-loss).',
+    'forgotten-transaction-aborted':
+      'A partition leader aborted an open transaction that [no coordinator knows any more](guarantees.md#transactions-after-a-loss).',
     'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
     'unknown-share-state-record': '`__share_group_state` contains a record in an unsupported format, which is skipped.',
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',

@@ -71,6 +71,8 @@ export class BrokerNode {
     parts.groups.start()
     parts.workarounds.start()
     parts.transactions.start()
+    parts.forgottenTransactions.start()
+    parts.recoveryReporter.start()
     parts.shareState.coordinator.start()
     parts.shareRetention.start()
     parts.fitness.start()
@@ -120,6 +122,8 @@ export class BrokerNode {
     parts.shares.stop()
     parts.deadLetters.stop()
     parts.exporterMetrics.close()
+    parts.recoveryReporter.stop()
+    parts.forgottenTransactions.stop()
     parts.transactions.stop()
     parts.groups.stop()
     parts.shareState.stop()
@@ -154,6 +158,7 @@ export class BrokerNode {
     const { context, replicas, logDirs, fitness } = parts
     parts.listeners.collectMetrics(writer)
     parts.transactions.collectMetrics(writer)
+    parts.forgottenTransactions.collectMetrics(writer)
     context.clientState.collectMetrics(writer, {
       groups: parts.groups.usedBytes,
       transactions: parts.transactions.usedBytes,

@@ -59,8 +59,10 @@ import { ShareStalls } from './share/unfinished/share-stalls.ts'
 import { TimerProgress } from './share/unfinished/timer-progress.ts'
 import { loadTiering, type TieringModule } from './tiered-storage/load.ts'
 import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
+import { ForgottenTransactions } from './transactions/forgotten-transactions.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
+import { RecoveryReporter } from './transactions/recovery-reporter.ts'
 import { AuditTrail } from '../network/server/audit/audit-trail.ts'
 import { MoverHost, type MoverModule } from './timers/mover-host.ts'
 import { isUnfenced } from './metadata/registration.ts'
@@ -217,6 +219,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     onDiskError,
     writeMarkers: (request) => markerWriter.write(request),
   })
+  const forgottenTransactions = new ForgottenTransactions(context, { hosted, coordinators: transactions, markerWriter })
+  const recoveryReporter = new RecoveryReporter(context, hosted)
 
   // Background work, monitors and optional features.
   const logDirs = new LogDirManager(context, metadata, replicas)
@@ -265,6 +269,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     movers,
     groups,
     transactions,
+    forgottenTransactions,
+    recoveryReporter,
     logDirs,
     fitness,
     isolation,

@@ -140,6 +140,7 @@ export function buildServerConfig(
     platformaticFailoverEnable: values.boolean('odradek.platformatic.failover.enable'),
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
+    transactionAbortForgottenEnable: values.boolean('odradek.transaction.abort.forgotten.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),
     addPartitionsToTxnRetryBackoffMaxMs: values.number('add.partitions.to.txn.retry.backoff.max.ms'),
     clientState: clientStateConfigsOf(values),

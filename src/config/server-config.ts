@@ -178,6 +178,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly backgroundTimePercent: number
   readonly logJournalBytes: number
   readonly transactionPartitionVerificationEnable: boolean
+  readonly transactionAbortForgottenEnable: boolean
   readonly addPartitionsToTxnRetryBackoffMs: Millis
   readonly addPartitionsToTxnRetryBackoffMaxMs: Millis
   readonly clientState: ClientStateConfigs

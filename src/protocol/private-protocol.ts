@@ -597,6 +597,12 @@ export const privateFields = {
     sender: 'coordinator',
     meaning: 'Identifies the commit markers of one transaction before transaction version 2, for backups.',
   },
+  LowestTransactionNumber: {
+    messages: ['WriteTxnMarkersRequest'],
+    sender: 'coordinator',
+    meaning:
+      'The coordinator may have lost records. The marker ends an open transaction only if the producer’s last commit has a lower number.',
+  },
   Resent: {
     messages: ['CreateTopicsRequest', 'CreateTopicsResponse'],
     sender: 'tool',

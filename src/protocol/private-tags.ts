@@ -95,6 +95,7 @@ export const privateTags = {
   GroupProgress: 22_711,
   TransactionNumber: 23_175,
   Resent: 23_176,
+  LowestTransactionNumber: 23_177,
   TruncatedTopics: 23_200,
   MoveState: 23_300,
   BrowserAddress: 23_721,

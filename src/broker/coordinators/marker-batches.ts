@@ -1,7 +1,8 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Epoch } from '../../base/units.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
-import { transactionNumberField } from '../../protocol/transaction-number.ts'
+import type { Tagged } from '../../protocol/schema.ts'
+import { lowestNumberField, transactionNumberField } from '../../protocol/transaction-number.ts'
 import type { PreparedTransaction } from '../../coordinators/transactions/commands.ts'
 
 export interface MarkerSource {
@@ -37,9 +38,14 @@ export function markersRequest(markers: readonly MarkerTarget[]): WriteTxnMarker
       topics: [...grouped(own, (it) => it.topic)].map(([name, ofTopic]) => ({ name, partitionIndexes: ofTopic.map((it) => it.partition) })),
       coordinatorEpoch,
       transactionVersion: transaction.transactionVersion,
-      ...(transaction.number !== undefined && transactionNumberField.write({ number: transaction.number })),
+      ...numberFields(transaction),
     })),
   }
+}
+
+function numberFields({ number, lowestNumber }: PreparedTransaction): Tagged {
+  if (number === undefined) return {}
+  return transactionNumberField.write({ number }, lowestNumber === undefined ? {} : lowestNumberField.write({ number: lowestNumber }))
 }
 
 /** Returns a function that finds a marker's error code in the response. */

@@ -128,7 +128,7 @@ test('a deleted partition needs no marker', async () => {
 })
 
 test('a fencing error or a resignation drops the transaction without completing it', async () => {
-  for (const error of [ErrorCode.TRANSACTION_COORDINATOR_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, null]) {
+  for (const error of [ErrorCode.TRANSACTION_COORDINATOR_FENCED, null]) {
     const { clock, sender, owner, send, sent, request, written, events } = setUp([2, 3])
     send(10, 0, 1)
     await clock.advance(1)
@@ -138,6 +138,17 @@ test('a fencing error or a resignation drops the transaction without completing 
     await clock.advance(60_000)
     assert.deepEqual([sent.length, written, events], [2, [], error === null ? [] : ['transaction-marker-fenced']])
   }
+})
+
+test('a marker that is refused for its producer epoch counts as written, and the owner learns of the refusal', async (t) => {
+  const { clock, owner, send, request, events } = setUp([2, 3])
+  const onWritten = t.mock.method(owner, 'onWritten')
+  send(10, 0, 1)
+  await clock.advance(1)
+  await request(0).respond(ErrorCode.INVALID_PRODUCER_EPOCH)
+  assert.equal(onWritten.mock.callCount(), 0)
+  await request(1).respond()
+  assert.deepEqual([onWritten.mock.calls.map((it) => it.arguments[1]), events], [[true], ['transaction-marker-fenced']])
 })
 
 test('a partition that never responds occupies few requests and delays no other partition', async () => {

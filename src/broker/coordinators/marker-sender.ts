@@ -33,8 +33,8 @@ interface Leadership {
 /** One tenure of the coordinator of one partition of `__transaction_state`. */
 export interface MarkerOwner {
   readonly coordinatorEpoch: Epoch
-  /** Called once for each transaction, when all its partitions have their marker or are deleted. */
-  onWritten(transaction: PreparedTransaction): void
+  /** Called once for each transaction, when all its partitions have their marker, have refused it as outdated, or are deleted. */
+  onWritten(transaction: PreparedTransaction, wasRefused: boolean): void
 }
 
 interface Job extends MarkerSource {
@@ -42,6 +42,8 @@ interface Job extends MarkerSource {
   readonly startedAt: Millis
   /** The markers without an acknowledgement. */
   readonly markers: Set<Marker>
+  /** A partition has seen a later transaction of the producer. */
+  wasRefused: boolean
 }
 
 interface Marker extends MarkerTarget {
@@ -84,14 +86,15 @@ const stuckWarningMs: Millis = 30_000
  *   queued    -> in flight  the partition has a leader, and the broker has a free request
  *   queued    -> done       the topic is deleted
  *   queued    -> waiting    the partition has no leader
- *   in flight -> done       acknowledged
+ *   in flight -> done       acknowledged, or refused because the partition has seen a later transaction
  *   in flight -> waiting    a retriable error, or no response
  *   in flight -> queued     another broker has become the leader
  *   waiting   -> queued     the backoff has passed, or the leader or leader epoch has changed
  *
  *  1. A marker in flight is resent only after a leader change, however slow its response. Before transaction version 2, the earlier copy
  *     could arrive late and end the producer's next transaction.
- *  2. A fencing error, or `cancel`, drops all markers of the transaction. It stays prepared, and the next coordinator sends them.
+ *  2. TRANSACTION_COORDINATOR_FENCED, or `cancel`, drops all markers of the transaction. It stays prepared, and the next coordinator
+ *     sends them.
  *  3. Markers for a slow partition go in requests of their own, one at a time, so other partitions keep their connections.
  *  4. Memory is one entry for each partition of a prepared transaction, and a transactional id has at most one such transaction.
  */
@@ -112,7 +115,14 @@ export class MarkerSender implements Sleeper {
 
   send(owner: MarkerOwner, transaction: PreparedTransaction): void {
     const now = this.deps.clock.mono()
-    const source: Job = { owner, transaction, coordinatorEpoch: owner.coordinatorEpoch, startedAt: now, markers: new Set() }
+    const source: Job = {
+      owner,
+      transaction,
+      coordinatorEpoch: owner.coordinatorEpoch,
+      startedAt: now,
+      markers: new Set(),
+      wasRefused: false,
+    }
     for (const { topic, partitions } of transaction.topics) {
       for (const partition of partitions) {
         const name = partitionName(topic, partition)
@@ -266,7 +276,7 @@ export class MarkerSender implements Sleeper {
     }
   }
 
-  /** TransactionMarkerRequestCompletionHandler, except that an error which makes Kafka throw is retried. */
+  /** TransactionMarkerRequestCompletionHandler, except for INVALID_PRODUCER_EPOCH, and that an error which makes Kafka throw is retried. */
   private onResult(marker: Marker, result: number | string): void {
     marker.request = null
     switch (result) {
@@ -276,6 +286,7 @@ export class MarkerSender implements Sleeper {
       case ErrorCode.UNSUPPORTED_VERSION:
         return this.acknowledge(marker)
       case ErrorCode.INVALID_PRODUCER_EPOCH:
+        return this.onOutdated(marker)
       case ErrorCode.TRANSACTION_COORDINATOR_FENCED:
         return this.onFenced(marker, errorName(result))
       default:
@@ -290,7 +301,19 @@ export class MarkerSender implements Sleeper {
   }
 
   private completeIfWritten(job: Job): void {
-    if (job.markers.size === 0 && this.jobs.delete(job)) job.owner.onWritten(job.transaction)
+    if (job.markers.size === 0 && this.jobs.delete(job)) job.owner.onWritten(job.transaction, job.wasRefused)
+  }
+
+  /** A later transaction begins only after this one is complete. So the coordinator's log has lost records, or it has been replaced. */
+  private onOutdated(marker: Marker): void {
+    marker.source.wasRefused = true
+    this.deps.log.write(
+      'warn',
+      'transaction-marker-fenced',
+      `Partition ${marker.name} refused ${idOf(marker.source)}'s transaction marker with error INVALID_PRODUCER_EPOCH, because it may end a ` +
+        'later transaction. Aborting any open transaction of that producer.',
+    )
+    this.acknowledge(marker)
   }
 
   private onFenced({ source, name }: Marker, error: string): void {

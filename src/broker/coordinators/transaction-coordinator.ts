@@ -1,13 +1,14 @@
 import { assert } from '../../base/assert.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Epoch, type Millis, NEVER, type NodeId, partitionName } from '../../base/units.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, type NodeId, partitionName } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
 import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
 import { PeerError } from '../../network/client/peer.ts'
-import { allOwners, type OwnerFilters, type OwnerListing } from '../../protocol/messages/move-transactions.ts'
+import { allOwners, type ListedOwner, type OwnerFilters, type OwnerListing } from '../../protocol/messages/move-transactions.ts'
 import { TRANSACTION_VERSION } from '../../metadata/supported-features.ts'
 import { transactionFamilies } from '../../base/metrics/families/broker.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
@@ -15,12 +16,13 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type {
   EndTxnCommand,
   KeyedCommand,
   ListTransactionsCommand,
-  PreparedTransaction,
+  MarkersWrittenCommand,
   TransactionCommand,
   TransactionListing,
   TransactionReply,
@@ -63,6 +65,8 @@ const completeRetryMs: Millis = 100
 const producerIdWaitMs: Millis = 1_000
 /** The wait for all coordinators, which may be loading a new `__transaction_state`. kafkajs does not retry an abort. */
 const idCheck = { timeoutMs: 3_000, pauseMs: 100 } as const
+/** A loss fences every transactional id of a partition. The metric counts those that are not logged. */
+const recoveryWarnings = { intervalMs: 60_000, linesMax: 100 } as const
 
 /**
  * The transaction coordinator: one state machine for each partition of `__transaction_state` that this broker leads, and one sender for
@@ -77,7 +81,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   private readonly partitions: CoordinatedPartitions<TransactionCommand, TransactionRecord, TransactionReply>
   private readonly channel: BrokerChannel
   private readonly sender: MarkerSender
-  private readonly counts = { commit: 0, abort: 0, timedOut: 0 }
+  private readonly counts = { commit: 0, abort: 0, timedOut: 0, recovered: 0 }
   private hasLoggedUnknownRecord = false
   private nextExpiry: Millis = NEVER
 
@@ -113,6 +117,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   collectMetrics(writer: MetricWriter): void {
     for (const result of ['commit', 'abort'] as const) writer.add(transactionFamilies.completed, this.counts[result], labels({ result }))
     writer.add(transactionFamilies.timedOut, this.counts.timedOut)
+    writer.add(transactionFamilies.recoveredIds, this.counts.recovered)
     writer.add(transactionFamilies.awaitingMarkers, this.sender.size)
   }
 
@@ -160,21 +165,28 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
 
   /** Whether a moved producer can keep its id. Two transactional ids with one producer id would end each other's transactions. */
   private async isProducerIdFree({ transactionalId, producerId }: EndTxnCommand): Promise<boolean> {
-    const { ports, view, config } = this.context
+    const { ports, view } = this.context
     if (producerId >= producerIdRangeStart(view.image.nextProducerId)) return false
-    const request = { openOnly: false, topics: null, changedWithinMs: -1, usedProducerId: producerId, copies: [] }
-    const list = (broker: NodeId): Promise<OwnerListing> =>
-      broker === config.nodeId ? this.listOwners(request) : this.channel.request(broker, apis.moveTransactions, request, idCheck)
     for (const until = ports.clock.mono() + idCheck.timeoutMs; ports.clock.mono() < until; await sleep(ports.clock, idCheck.pauseMs)) {
-      const leaders = view.image.topics.byName(TRANSACTIONS_TOPIC)?.partitions.flatMap((it) => it?.leader ?? [])
-      try {
-        const owners = allOwners(await Promise.all([...new Set(leaders).add(config.nodeId)].map(list)))
-        if (owners !== null) return owners.every((it) => it.transactionalId === transactionalId)
-      } catch (error) {
-        if (!(error instanceof PeerError)) throw error
-      }
+      const owners = await this.findOwners({ usedProducerId: producerId })
+      if (owners !== null) return owners.every((it) => it.transactionalId === transactionalId)
     }
     return false
+  }
+
+  /** Asks the coordinators of the whole cluster. Null unless every partition of `__transaction_state` is listed. */
+  async findOwners(filters: Partial<OwnerFilters>): Promise<readonly ListedOwner[] | null> {
+    const { view, config } = this.context
+    const request = { openOnly: false, topics: null, changedWithinMs: -1, usedProducerId: -1, ...filters, copies: [] }
+    const list = (broker: NodeId): Promise<OwnerListing> =>
+      broker === config.nodeId ? this.listOwners(request) : this.channel.request(broker, apis.moveTransactions, request, idCheck)
+    const leaders = view.image.topics.byName(TRANSACTIONS_TOPIC)?.partitions.flatMap((it) => it?.leader ?? [])
+    try {
+      return allOwners(await Promise.all([...new Set(leaders).add(config.nodeId)].map(list)))
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error
+      return null
+    }
   }
 
   async listOwners(filters: OwnerFilters): Promise<OwnerListing> {
@@ -258,10 +270,17 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   }
 
   private coordinate(hosted: HostedPartition): Coordinated {
-    const { ports, config, wakeQueue } = this.context
+    const { ports, config, view, wakeQueue } = this.context
     const coordinated: Coordinated = new CoordinatedPartition(
       hosted,
-      { ...this.kind(), ...this.markerHooks(() => coordinated), takeStandby: () => this.standbys.take(hosted) },
+      {
+        ...this.kind(),
+        ...this.markerHooks(() => coordinated),
+        takeStandby: () => this.standbys.take(hosted),
+        get activate() {
+          return { api: 'activate', lossyEpoch: view.image.partition(hosted.topicId, hosted.partition)?.lossyEpoch ?? NO_EPOCH } as const
+        },
+      },
       {
         ...ports,
         wakeQueue,
@@ -275,33 +294,35 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     return coordinated
   }
 
-  private kind(): Kind {
+  private kind(): Omit<Kind, 'activate'> {
     const { deps } = this
     return {
       names: { state: 'transaction metadata', entities: 'transactional ids' },
       create: () => new TransactionStateMachine(deps),
-      records: (header, bytes, at) => (header.isControl ? [] : this.decodeBatch(bytes, at)),
+      records: (header, bytes, at) => (header.isControl ? [] : this.decodeBatch(header, bytes, at)),
       batch: (records) => buildBatch({ timestamp: deps.wallTime() }, records.map(encodeTransactionRecord)),
       batchBytesMax: () => deps.settings.recordBatchBytesMax,
       refuse: (command, error) => errorReply(command, ErrorCode[error]),
       isRead,
-      activate: { api: 'activate' },
     }
   }
 
   /** Passes a partition's prepared transactions to the sender, and completes them for as long as the same state machine is active. */
   private markerHooks(coordinated: () => Coordinated): Pick<Kind, 'onProgress' | 'onUnloaded'> {
     let current: MarkerOwner | null = null
-    const complete = (owner: MarkerOwner, transaction: PreparedTransaction): void => {
+    const complete = (owner: MarkerOwner, command: MarkersWrittenCommand): void => {
       if (owner !== current) return
-      coordinated().submitInternal({ api: 'markersWritten', transaction }, (reply) => {
+      coordinated().submitInternal(command, (reply) => {
         const isComplete = reply.api === 'markersWritten' && reply.response.errorCode === ErrorCode.NONE
-        if (isComplete) this.counts[transaction.committed ? 'commit' : 'abort'] += 1
-        else this.context.ports.clock.after(completeRetryMs, () => complete(owner, transaction))
+        if (isComplete) this.counts[command.transaction.committed ? 'commit' : 'abort'] += 1
+        else this.context.ports.clock.after(completeRetryMs, () => complete(owner, command))
       })
     }
     const newOwner = (coordinatorEpoch: Epoch): MarkerOwner => {
-      const owner: MarkerOwner = { coordinatorEpoch, onWritten: (transaction) => complete(owner, transaction) }
+      const owner: MarkerOwner = {
+        coordinatorEpoch,
+        onWritten: (transaction, wasRefused) => complete(owner, { api: 'markersWritten', transaction, wasRefused }),
+      }
       return owner
     }
     return {
@@ -317,12 +338,13 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   }
 
   /** @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError */
-  private decodeBatch(bytes: Buffer, at: number): readonly TransactionRecord[] {
+  private decodeBatch(header: BatchHeader, bytes: Buffer, at: number): readonly TransactionRecord[] {
+    const batch = { leaderEpoch: header.leaderEpoch, baseOffset: header.baseOffset }
     const records: TransactionRecord[] = []
     for (const { key, value } of decodeRecords(bytes, at)) {
       const record = decodeTransactionRecord(key, value)
       if (record.type === 'unknown') this.onUnknown(record.reason)
-      else records.push(record)
+      else records.push({ ...record, batch })
     }
     return records
   }
@@ -350,8 +372,9 @@ function isRead(command: TransactionCommand): boolean {
 function stateMachineDeps(
   { ports, config, view, settings }: Context,
   producerIds: ProducerIds,
-  counts: { timedOut: number },
+  counts: { timedOut: number; recovered: number },
 ): TransactionsDeps {
+  const limiter = new LogRateLimiter(recoveryWarnings.intervalMs, recoveryWarnings.linesMax)
   return {
     get settings() {
       return {
@@ -374,6 +397,16 @@ function stateMachineDeps(
         'info',
         'transaction-timed-out',
         `Starting rollback of ongoing transaction for transactionalId ${printable(transactionalId)} due to timeout`,
+      )
+    },
+    onRecovery: (transactionalId, { producerId, state }) => {
+      counts.recovered += 1
+      if (!limiter.admit(ports.clock.mono(), transactionalId)) return
+      ports.log.write(
+        'warn',
+        'transactional-id-recovered',
+        `Fencing all producers of transactionalId ${printable(transactionalId)} (producer id ${producerId}, state ${state}), because ` +
+          `${TRANSACTIONS_TOPIC} may have lost its later records. A new producer can start at once. The last transactions may be incomplete.`,
       )
     },
   }

@@ -7,6 +7,8 @@ import type { HostedPartition } from './hosted-partition.ts'
 /** The end of a transaction in one partition, as WriteTxnMarkers describes it. */
 export interface TransactionMarker extends EndTransactionMarker {
   readonly transactionVersion: number
+  /** See `PreparedTransaction.lowestNumber`. */
+  readonly lowestNumber?: number | undefined
 }
 
 export interface GuardedProducer {

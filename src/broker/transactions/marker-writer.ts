@@ -6,7 +6,7 @@ import type { Site } from '../../metadata/site.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/write-txn-markers.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
-import { transactionNumberField } from '../../protocol/transaction-number.ts'
+import { lowestNumberField, transactionNumberField } from '../../protocol/transaction-number.ts'
 import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -34,7 +34,12 @@ export class MarkerWriter {
 
   async write(request: WriteTxnMarkersRequest): Promise<WriteTxnMarkersResponse> {
     const markers = request.markers.map(async ({ topics, transactionResult, ...fields }) => {
-      const marker = { ...fields, committed: transactionResult, transactionNumber: transactionNumberField.read(fields)?.number }
+      const marker = {
+        ...fields,
+        committed: transactionResult,
+        transactionNumber: transactionNumberField.read(fields)?.number,
+        lowestNumber: lowestNumberField.read(fields)?.number,
+      }
       const results = topics.map(async ({ name, partitionIndexes }) => {
         const partitions = partitionIndexes.map(async (index) => ({
           partitionIndex: index,
@@ -47,14 +52,14 @@ export class MarkerWriter {
     return { markers: await Promise.all(markers) }
   }
 
-  private async writeOne(topic: string, index: number, marker: TransactionMarker): Promise<ErrorCode> {
+  async writeOne(topic: string, index: number, marker: TransactionMarker): Promise<ErrorCode> {
     const { hosted, clock, view } = this.deps
     const partition = hosted.byName(topic, index)
     // As in Kafka, also for a partition that only other brokers host.
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (marker.producerId < 0 || !Number.isSafeInteger(marker.producerId) || marker.producerEpoch < 0) return ErrorCode.INVALID_REQUEST
-    const { transactionNumber = 0 } = marker
-    if (transactionNumber < 0 || !Number.isSafeInteger(transactionNumber)) return ErrorCode.INVALID_REQUEST
+    const { transactionNumber = 0, lowestNumber = 0 } = marker
+    if ([transactionNumber, lowestNumber].some((it) => it < 0 || !Number.isSafeInteger(it))) return ErrorCode.INVALID_REQUEST
     if (marker.producerId === resetProducerId) return ErrorCode.INVALID_REQUEST
     if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(index, marker)
     // A client can add such a partition to its transaction, but cannot write to it.

@@ -67,6 +67,10 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Estimated memory of groups, members and offsets at which a broker refuses new groups. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
   }),
+  boolean('odradek.transaction.abort.forgotten.enable', true, 'low', {
+    mode: 'cluster-wide',
+    does: 'Whether a partition leader aborts the open transactions that no coordinator knows [after a loss](guarantees.md#transactions-after-a-loss). With false, they wait for `odradek transaction abort`.',
+  }),
   long('odradek.transaction.state.max.bytes', -1, 'low', {
     mode: 'cluster-wide',
     valid: atLeast(-1),

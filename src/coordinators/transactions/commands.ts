@@ -1,4 +1,4 @@
-import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Epoch, Millis, Timestamp } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { ListedOwner, Owner, OwnerFilters } from '../../protocol/messages/move-transactions.ts'
 
@@ -88,6 +88,8 @@ export interface PreparedTransaction {
   readonly transactionVersion: number
   /** Identifies a commit that does not bump the epoch (decision 0175). It rises with each transaction, and after a failover. */
   readonly number?: number
+  /** Set with `number` if the log may have lost later transactions. Only the id's earlier transactions have numbers below this one. */
+  readonly lowestNumber?: number
   /** Empty if the producer aborted a transaction without partitions. */
   readonly topics: readonly TopicPartitions[]
 }
@@ -97,11 +99,15 @@ export interface MarkersWrittenCommand {
   readonly api: 'markersWritten'
   /** The object that `takePrepared` returned. */
   readonly transaction: PreparedTransaction
+  /** A partition has refused the marker, because it has seen a later transaction of the producer. */
+  readonly wasRefused?: boolean
 }
 
 /** The first command after this node becomes the partition's coordinator. */
 export interface ActivateCommand {
   readonly api: 'activate'
+  /** Records of earlier leader epochs may be lost (`PartitionImage.lossyEpoch`). */
+  readonly lossyEpoch?: Epoch
 }
 
 /** Removes expired transactional ids (`transaction.remove.expired.transaction.cleanup.interval.ms`). */

@@ -1,5 +1,6 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { Site } from '../../metadata/site.ts'
+import type { TransactionMetadata } from './metadata.ts'
 
 /** The transaction coordinator's settings, named after Kafka's configuration keys in camel case. */
 export interface TransactionSettings {
@@ -25,4 +26,6 @@ export interface TransactionsDeps {
   isRedirecting(): boolean
   /** Called when the coordinator decides to abort a transaction that has exceeded its timeout. */
   onTimeout(transactionalId: string): void
+  /** Called when the coordinator decides to fence all producers of an id, because its log may have lost records. */
+  onRecovery(transactionalId: string, stored: TransactionMetadata): void
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Millis, Offset, Timestamp } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { unlinkedSite } from '../../metadata/site.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -58,12 +58,18 @@ export class Coordinator {
   readonly settings: { -readonly [K in keyof TransactionSettings]: TransactionSettings[K] }
   readonly log: TransactionRecord[]
   readonly timedOut: string[] = []
+  readonly recovered: string[] = []
   readonly deletedTopics = new Set<string>()
   now: Millis = 0
   wallTime: Timestamp = 1_700_000_000_000
   nextProducerId: number | null = 1
   committedEnd: Offset = 0
   commitsAtOnce = true
+  site = unlinkedSite
+  /** The leader epoch in which each record of `log` was written. */
+  private readonly epochs: Epoch[] = []
+  leaderEpoch: Epoch = 0
+  private lossyEpoch = NO_EPOCH
   private machine: TransactionStateMachine | null = null
   private host: StateMachineHost<TransactionCommand, TransactionRecord, TransactionReply> | null = null
 
@@ -82,7 +88,15 @@ export class Coordinator {
   failOver(logEnd = this.log.length): void {
     this.host?.resign()
     this.log.length = logEnd
-    this.load(this.log.map(stored))
+    this.leaderEpoch += 1
+    this.load(this.log.map((it, baseOffset) => ({ ...stored(it), batch: { baseOffset, leaderEpoch: this.epochs[baseOffset] ?? 0 } })))
+  }
+
+  /** An unclean election, whose leader has the records below `logEnd`. */
+  loseRecords(logEnd = this.log.length): void {
+    this.lossyEpoch = this.leaderEpoch + 1
+    this.committedEnd = logEnd
+    this.failOver(logEnd)
   }
 
   private load(records: readonly TransactionRecord[]): void {
@@ -91,11 +105,12 @@ export class Coordinator {
         settings: this.settings,
         wallTime: () => this.wallTime,
         nextProducerId: () => (this.nextProducerId === null ? null : this.nextProducerId++),
-        site: unlinkedSite,
+        site: this.site,
         isFenced: () => false,
         isRedirecting: () => false,
         hasPartition: (topic, partition) => !this.deletedTopics.has(topic) && partition >= 0,
         onTimeout: (transactionalId) => this.timedOut.push(transactionalId),
+        onRecovery: (transactionalId) => this.recovered.push(transactionalId),
       })
     const machine = create()
     const unused = [machine]
@@ -107,13 +122,14 @@ export class Coordinator {
     if (records.length > 0) this.host.onTail(0, records.length - 1, records)
     this.host.lead({ nextOffset: () => this.log.length, append: (batch) => this.append(batch) })
     this.host.commitTo(this.committedEnd)
-    this.submit({ api: 'activate' })
+    this.submit({ api: 'activate', lossyEpoch: this.lossyEpoch })
   }
 
   private append(records: readonly TransactionRecord[]): Offset {
     const batch = buildBatch({ timestamp: this.wallTime }, records.map(encodeTransactionRecord))
     assert.ok(batch.length <= this.settings.recordBatchBytesMax, `a batch of ${batch.length} bytes`)
-    return this.log.push(...records) - 1
+    for (const record of records) this.epochs[this.log.push(record) - 1] = this.leaderEpoch
+    return this.log.length - 1
   }
 
   commit(): void {

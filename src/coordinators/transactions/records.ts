@@ -1,3 +1,4 @@
+import type { Epoch, Offset } from '../../base/units.ts'
 import { codec } from '../../protocol/codec.ts'
 import { privateTags } from '../../protocol/private-tags.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
@@ -70,6 +71,14 @@ export interface TransactionRecord {
   /** Null for a tombstone. */
   readonly metadata: TransactionMetadata | null
   readonly valueVersion: number
+  /** Only for a record that was read from the log. */
+  readonly batch?: StoredBatch
+}
+
+/** The place of a record's batch in the log. Compaction keeps both fields. */
+export interface StoredBatch {
+  readonly leaderEpoch: Epoch
+  readonly baseOffset: Offset
 }
 
 /** A record from a newer Kafka. The loader skips it, as Kafka does after an aborted upgrade. */

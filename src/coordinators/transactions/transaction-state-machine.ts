@@ -2,14 +2,17 @@ import { assert, unreachable } from '../../base/assert.ts'
 import { Deadlines } from '../../base/deadlines.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
-import { type Millis, NEVER, type Offset, type Timestamp } from '../../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 import { addOffsetsToTxn, addPartitionsToTxn, unknownPartitionsReply } from './add-partitions.ts'
 import type {
+  CopyOwnerCommand,
   InternalCommand,
+  InterruptCommand,
   KeyedCommand,
+  MarkersWrittenCommand,
   PreparedTransaction,
   ProducerCommand,
   TransactionCommand,
@@ -22,19 +25,22 @@ import { initProducerId, initProducerIdError } from './init-producer-id.ts'
 import { completed, epochBumpVersion, isPrepared, type TransactionMetadata } from './metadata.ts'
 import { copyOwner, interrupt, listOwners } from './link-commands.ts'
 import { movedProducerOutcome, withClaim } from './moved-producers.ts'
-import { recordBytesMax, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
-import { errorReply, type Outcome } from './replies.ts'
+import { recordBytesMax, type StoredBatch, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
+import { fenceAll, firstTrustedEpoch, mayBeZombie, situationOf } from './recovery.ts'
+import { errorReply, type Outcome, rejected } from './replies.ts'
 
 /** A request waits this long for the markers of its id's previous transaction, and then gets CONCURRENT_TRANSACTIONS. */
 export const markerWaitMaxMs: Millis = 500
 /** The same for AddOffsetsToTxn, which kafkajs does not retry. Markers for new partitions wait until the followers have opened them. */
 export const addOffsetsWaitMaxMs: Millis = 3_000
-/** The retry interval for a timed-out transaction whose abort could not be written. */
+/** The retry interval for the abort of a timed-out transaction, or for a fence, that could not be written. */
 export const abortRetryMs: Millis = 5_000
 /** Kafka stores this timeout for two-phase commit transactions, which never time out. */
 const noTimeoutMs: Millis = 0x7fff_ffff
 /** The number of ids that one decision checks for expiry. */
 const expiryChecksMax = 500
+/** The number of ids in doubt that one decision fences. */
+const fencesMax = 500
 /** The approximate heap bytes of an idle transactional id, without its name. */
 const entryBytes = 500
 
@@ -44,6 +50,8 @@ interface Entry {
   readonly endOffset: Offset
   /** Set in PrepareCommit and PrepareAbort, after activation. */
   readonly prepared: PreparedTransaction | null
+  /** The batch of the latest record. After activation, only an id that is in doubt has it (`recovery.ts`). */
+  readonly batch?: StoredBatch | undefined
 }
 
 interface WaitingRequest {
@@ -52,7 +60,7 @@ interface WaitingRequest {
   readonly until: Millis
 }
 
-type Deadline = { readonly kind: 'timeout'; readonly transactionalId: string } | { readonly kind: 'expiry' }
+type Deadline = { readonly kind: 'timeout'; readonly transactionalId: string } | { readonly kind: 'expiry' | 'recovery' }
 
 interface Result extends Decision<TransactionRecord, TransactionReply> {
   readonly records: TransactionRecord[]
@@ -75,6 +83,8 @@ const nonePrepared: readonly PreparedTransaction[] = []
  *   PrepareCommit  -> CompleteCommit  all markers are written
  *   PrepareAbort   -> CompleteAbort   all markers are written
  *   idle           -> none            expiry
+ *   idle           -> Empty           the log may have lost later records of the id
+ *   not idle       -> PrepareAbort    the same; for PrepareCommit, after its markers
  *
  *  1. Only `replay` changes a transaction. It accepts any sequence of records, because compaction removes intermediate states.
  *  2. While the log is loading, only `replay` is called. The first command afterwards is `activate`.
@@ -83,6 +93,7 @@ const nonePrepared: readonly PreparedTransaction[] = []
  *  4. A request that finds its id prepared waits. The decision that completes the transaction also decides the waiting requests, so that
  *     no later request can overtake them. A request is never executed after its wait has ended.
  *  5. Timeouts use monotonic time. The wall clock determines only the time that is left at activation.
+ *  6. The next record of an id that is in doubt is its fence or its tombstone. Any other record would hide the doubt.
  */
 export class TransactionStateMachine implements HostedStateMachine<TransactionCommand, TransactionRecord, TransactionReply> {
   private readonly deps: TransactionsDeps
@@ -97,6 +108,11 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   /** The ids that the expiry check in progress has yet to examine. */
   private expiryCandidates: string[] = []
   private expiryIdleSince: Timestamp = -Infinity
+  /** The ids in doubt that need no commit markers before their fence. */
+  private readonly unfenced = new Set<string>()
+  /** The leader epochs of the batches that were read from the log. */
+  private readonly loadedEpochs = new Set<Epoch>()
+  private lossyEpoch: Epoch = NO_EPOCH
   private idCharacters = 0
   private isActive = false
   /** The time of the latest decision, whose records `replay` receives. */
@@ -120,12 +136,14 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     this.nextOffset = next
   }
 
-  replay({ transactionalId, metadata }: TransactionRecord): void {
+  replay({ transactionalId, metadata, batch }: TransactionRecord): void {
     this.nextOffset += 1
+    if (batch !== undefined) this.loadedEpochs.add(batch.leaderEpoch)
+    if (this.unfenced.delete(transactionalId)) this.scheduleRecovery(0)
     if (this.has(transactionalId)) this.idCharacters -= transactionalId.length
     if (metadata !== null) this.idCharacters += transactionalId.length
     if (metadata === null) this.transactions.delete(transactionalId)
-    else if (!this.isActive) this.transactions.set(transactionalId, { metadata, endOffset: this.nextOffset, prepared: null })
+    else if (!this.isActive) this.transactions.set(transactionalId, { metadata, endOffset: this.nextOffset, prepared: null, batch })
     else {
       const wasOngoing = this.metadataOf(transactionalId)?.state === 'Ongoing'
       this.store(transactionalId, metadata)
@@ -138,10 +156,16 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     return this.transactions.get(transactionalId)?.metadata
   }
 
-  private store(transactionalId: string, metadata: TransactionMetadata): void {
+  private isInDoubt(transactionalId: string): boolean {
+    return this.transactions.get(transactionalId)?.batch !== undefined
+  }
+
+  /** `batch` is given for an id that is in doubt. */
+  private store(transactionalId: string, metadata: TransactionMetadata, batch?: StoredBatch): void {
     const endOffset = this.nextOffset
-    const prepared = isPrepared(metadata) ? preparedTransaction(transactionalId, metadata, endOffset) : null
-    this.transactions.set(transactionalId, { metadata, endOffset, prepared })
+    const needsMarkers = isPrepared(metadata) && !this.unfenced.has(transactionalId)
+    const prepared = needsMarkers ? preparedTransaction(transactionalId, metadata, endOffset, batch) : null
+    this.transactions.set(transactionalId, { metadata, endOffset, prepared, batch })
     if (prepared !== null) this.untaken.push({ endOffset, prepared })
   }
 
@@ -188,8 +212,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
         break
       case 'interrupt':
       case 'copyOwner': {
-        const current = this.metadataOf(command.transactionalId)
-        const next = command.api === 'interrupt' ? interrupt(this.deps, current, command) : copyOwner(this.deps, current, command)
+        const next = this.decideLinkCommand(command)
         if (typeof next !== 'number') result.records.push(this.recordOf(command.transactionalId, next))
         result.replies.push({ to: ticket, reply: errorReply(command, typeof next === 'number' ? next : ErrorCode.NONE) })
         break
@@ -201,12 +224,18 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     return result
   }
 
+  private decideLinkCommand(command: InterruptCommand | CopyOwnerCommand): TransactionMetadata | ErrorCode {
+    if (this.isInDoubt(command.transactionalId)) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    const current = this.metadataOf(command.transactionalId)
+    return command.api === 'interrupt' ? interrupt(this.deps, current, command) : copyOwner(this.deps, current, command)
+  }
+
   private decideInternal(result: Result, command: InternalCommand): void {
     switch (command.api) {
       case 'activate':
-        return this.activate()
+        return this.activate(command.lossyEpoch ?? NO_EPOCH)
       case 'markersWritten':
-        return this.complete(result, command.transaction)
+        return this.complete(result, command)
       case 'expire':
         this.expiryCandidates = [...this.transactions.keys()]
         this.expiryIdleSince = command.idleSince
@@ -218,14 +247,43 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     }
   }
 
-  private activate(): void {
+  private activate(lossyEpoch: Epoch): void {
     this.isActive = true
+    this.lossyEpoch = lossyEpoch
+    const trustedFrom = firstTrustedEpoch(lossyEpoch, this.loadedEpochs)
     const wallTime = this.deps.wallTime()
-    for (const [transactionalId, { metadata }] of this.transactions) {
+    for (const [transactionalId, { metadata, batch }] of this.transactions) {
+      if (batch !== undefined && batch.leaderEpoch < trustedFrom) {
+        if (situationOf(metadata) !== 'committing') this.unfenced.add(transactionalId)
+        this.store(transactionalId, metadata, batch)
+        continue
+      }
       this.store(transactionalId, metadata)
       // The start time is in the future if the previous coordinator's clock was ahead
       if (metadata.state === 'Ongoing') this.startTimeout(transactionalId, metadata, Math.max(0, wallTime - metadata.startTimestamp))
     }
+    this.scheduleRecovery(0)
+  }
+
+  private scheduleRecovery(delayMs: Millis): void {
+    if (this.unfenced.size === 0) this.deadlines.cancel('recovery')
+    else this.deadlines.set('recovery', this.now + delayMs, { kind: 'recovery' })
+  }
+
+  /** Writes one batch of fences, and continues at the next `wake`. */
+  private recover(result: Result): void {
+    let leftBytes = this.deps.settings.recordBatchBytesMax - batchHeaderBytes
+    for (const transactionalId of this.unfenced) {
+      const stored = this.metadataOf(transactionalId)
+      assert(stored !== undefined, 'an id in doubt has a record')
+      const record = this.recordOf(transactionalId, fenceAll(this.deps, stored))
+      leftBytes -= recordBytesMax(record)
+      if (result.records.length > 0 && (leftBytes < 0 || result.records.length === fencesMax)) break
+      result.records.push(record)
+      this.deps.onRecovery(transactionalId, stored)
+    }
+    // Replaying the fences brings this retry forward
+    this.scheduleRecovery(abortRetryMs)
   }
 
   private recordOf(transactionalId: string, metadata: TransactionMetadata): TransactionRecord {
@@ -237,7 +295,8 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     const { ticket, command } = request
     const { transactionalId } = command
     const current = result.records.at(-1)?.metadata ?? this.metadataOf(transactionalId)
-    const { metadata, reply } = outcomeOf(this.deps, current, command)
+    if (this.isInDoubt(transactionalId)) return respond(result, request, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    const { metadata, reply } = outcomeOf(this.deps, current, command, this.lossyEpoch)
     const next = metadata ?? current
     assert(reply !== null || (next !== undefined && isPrepared(next)), 'a request waits for markers, but no transaction is prepared')
     if (metadata !== null) {
@@ -273,12 +332,15 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     return requests.filter(({ until }) => until > this.now)
   }
 
-  private complete(result: Result, transaction: PreparedTransaction): void {
+  private complete(result: Result, { transaction, wasRefused = false }: MarkersWrittenCommand): void {
     const { transactionalId } = transaction
     const entry = this.transactions.get(transactionalId)
     // Compared by identity, because consecutive transactions have the same epoch under transaction version 1
     if (entry?.prepared !== transaction) return
-    result.records.push(this.recordOf(transactionalId, completed(entry.metadata, this.deps.wallTime())))
+    const mustFence = wasRefused || this.isInDoubt(transactionalId)
+    const next = mustFence ? fenceAll(this.deps, entry.metadata) : completed(entry.metadata, this.deps.wallTime())
+    result.records.push(this.recordOf(transactionalId, next))
+    if (mustFence) this.deps.onRecovery(transactionalId, entry.metadata)
     const requests = this.takeWaiting(result, transactionalId)
     // Such an EndTxn goes first, or it would end the transaction that a waiting AddPartitionsToTxn begins
     const endsInSameEpoch = ({ command }: WaitingRequest): boolean => command.api === 'endTxn' && !bumpsEpoch(command)
@@ -303,8 +365,9 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     const result: Result = { records: [], replies: this.expireParked(now) }
     const deadline = this.deadlines.take(now)
     if (deadline === null) return result
-    if (deadline.kind === 'expiry') this.expire(result)
-    else this.abortTimedOut(result, deadline.transactionalId)
+    if (deadline.kind === 'timeout') this.abortTimedOut(result, deadline.transactionalId)
+    else if (deadline.kind === 'expiry') this.expire(result)
+    else this.recover(result)
     return result
   }
 
@@ -358,9 +421,10 @@ export function invalidRequestReply(deps: TransactionsDeps, command: KeyedComman
   return error === ErrorCode.NONE ? null : errorReply(command, error)
 }
 
-function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand): Outcome {
+function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand, lossyEpoch: Epoch): Outcome {
   const invalid = invalidRequestReply(deps, command)
   if (invalid !== null) return { metadata: null, reply: invalid }
+  if (mayBeZombie(deps, current, command, lossyEpoch)) return rejected(command, ErrorCode.PRODUCER_FENCED)
   const moved = movedProducerOutcome(deps, current, command)
   if (moved !== null) return moved
   switch (command.api) {
@@ -377,14 +441,21 @@ function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefi
   }
 }
 
-function preparedTransaction(transactionalId: string, metadata: TransactionMetadata, endOffset: Offset): PreparedTransaction {
+function preparedTransaction(
+  transactionalId: string,
+  metadata: TransactionMetadata,
+  endOffset: Offset,
+  doubted?: StoredBatch,
+): PreparedTransaction {
+  const isNumbered = metadata.state === 'PrepareCommit' && metadata.clientTransactionVersion < epochBumpVersion
   return {
     transactionalId,
     producerId: metadata.producerId,
     producerEpoch: metadata.producerEpoch,
     committed: metadata.state === 'PrepareCommit',
     transactionVersion: metadata.clientTransactionVersion,
-    ...(metadata.state === 'PrepareCommit' && metadata.clientTransactionVersion < epochBumpVersion && { number: endOffset }),
+    ...(isNumbered && { number: endOffset }),
+    ...(isNumbered && doubted !== undefined && { lowestNumber: doubted.baseOffset + 1 }),
     topics: metadata.topics,
   }
 }

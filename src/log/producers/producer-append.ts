@@ -2,11 +2,12 @@ import type { Int64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import { readControlRecord } from '../../protocol/records/control-batches.ts'
+import { readControlRecord, transactionNumberOf } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 
 /** The content of a control batch: a transaction marker (EndTransactionMarker), or `other`, which includes a batch that the cleaner has emptied. */
-export type Control = { readonly type: 'ABORT' | 'COMMIT'; readonly coordinatorEpoch: number } | { readonly type: 'other' }
+export type Control =
+  { readonly type: 'ABORT' | 'COMMIT'; readonly coordinatorEpoch: number; readonly transactionNumber?: number } | { readonly type: 'other' }
 
 const other: Control = { type: 'other' }
 
@@ -37,15 +38,18 @@ export function producerAppendOf(header: BatchHeader, batch: Buffer | null, base
     baseOffset,
     maxTimestamp: header.exactMaxTimestamp,
     transactional: header.isTransactional,
-    control: header.isControl ? controlOf(batch) : null,
+    control: header.isControl ? controlOf(header, batch) : null,
   }
 }
 
-function controlOf(batch: Buffer | null): Control {
+function controlOf(header: BatchHeader, batch: Buffer | null): Control {
+  if (batch === null) return other
   try {
-    const [record] = batch === null ? [] : decodeRecords(batch)
+    const [record] = decodeRecords(batch)
     const control = record === undefined ? null : readControlRecord(record)
-    return control?.type === 'ABORT' || control?.type === 'COMMIT' ? control : other
+    if (control?.type !== 'ABORT' && control?.type !== 'COMMIT') return other
+    const transactionNumber = transactionNumberOf(batch, { at: 0, header })
+    return transactionNumber === null ? control : { ...control, transactionNumber }
   } catch (error) {
     if (error instanceof MalformedError) return other
     throw error

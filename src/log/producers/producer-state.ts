@@ -1,9 +1,10 @@
 import type { Int64 } from '../../base/int64.ts'
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { transactionNumberModulus } from '../../protocol/records/control-batches.ts'
 import type { ProducerDescription } from '../outcomes.ts'
 import { type CompletedTransaction, OpenTransactions } from '../transactions/open-transactions.ts'
-import type { ProducerAppend } from './producer-append.ts'
+import type { Control, ProducerAppend } from './producer-append.ts'
 import type { ProducerBudget } from './producer-budget.ts'
 import { UnreplicatedChanges } from './unreplicated-changes.ts'
 import { copiedIdOf, isResetMarker, resetProducerId } from './reset-marker.ts'
@@ -13,6 +14,7 @@ export const producerBatchesMax = 5
 const sequenceMax = 0x7fff_ffff
 const noSequence = -1
 const epochMax = 0x7fff
+const noCommit = -1
 
 /** The metadata of a batch that an idempotent producer has appended. */
 export interface ProducerBatch {
@@ -36,6 +38,8 @@ export interface ProducerEntry {
   readonly currentTxnFirstOffset: Offset
   /** Set if the producer's last batch is a marker. It only orders evictions, and snapshots lack it. */
   readonly markerOffset?: Offset
+  /** The transaction number of the last commit marker in `epoch`, or -1 without one. Missing if unknown: snapshots and Kafka's markers lack it. */
+  readonly lastCommitNumber?: number | undefined
   /** When this replica last applied or loaded a batch of the producer, by its monotonic clock. Missing in a log without a budget. */
   readonly seenAt?: Millis | undefined
 }
@@ -48,7 +52,7 @@ export type AppendOrigin = {
   | { readonly kind: 'client' }
   /** A client whose id another producer may have too. The caller has checked the order, and `copy` is the same batch in the log. */
   | { readonly kind: 'shared-id'; readonly copy: ProducerBatch | null }
-  | { readonly kind: 'coordinator'; readonly transactionVersion: number }
+  | { readonly kind: 'coordinator'; readonly transactionVersion: number; readonly lowestNumber?: number | undefined }
 )
 
 export const fromClient: AppendOrigin = { kind: 'client' }
@@ -302,7 +306,7 @@ function hasAllBatches({ epoch, batches }: ProducerEntry, appliedFrom: Offset): 
 /** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */
 export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend, seenAt?: Millis): ProducerEntry | undefined {
   const { control } = append
-  if (control !== null) return control.type === 'other' ? before : { ...afterMarker(before, append, control.coordinatorEpoch), seenAt }
+  if (control !== null) return control.type === 'other' ? before : { ...afterMarker(before, append, control), seenAt }
   const batch: ProducerBatch = {
     lastSequence: append.baseSequence < 0 ? noSequence : addToSequence(append.baseSequence, append.lastOffsetDelta),
     lastOffset: append.baseOffset + append.lastOffsetDelta,
@@ -319,21 +323,32 @@ export function nextEntry(before: ProducerEntry | undefined, append: ProducerApp
     coordinatorEpoch: before?.coordinatorEpoch ?? -1,
     lastTimestamp: append.maxTimestamp,
     currentTxnFirstOffset: openTxn < 0 && append.transactional ? append.baseOffset : openTxn,
+    lastCommitNumber: lastCommitIn(before, append.producerEpoch),
     seenAt,
   }
 }
 
+/** An entry without a coordinator epoch has had no marker, also if it comes from a snapshot. */
+function lastCommitIn(entry: ProducerEntry | undefined, epoch: number): number | undefined {
+  return entry?.epoch === epoch && entry.coordinatorEpoch >= 0 ? entry.lastCommitNumber : noCommit
+}
+
 /** An end marker closes the transaction and may raise the epoch; it has no sequence. */
-function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, coordinatorEpoch: number): ProducerEntry {
+function afterMarker(
+  before: ProducerEntry | undefined,
+  append: ProducerAppend,
+  marker: Exclude<Control, { type: 'other' }>,
+): ProducerEntry {
   const sameEpoch = before !== undefined && before.epoch === append.producerEpoch
   return {
     producerId: append.producerId,
     epoch: append.producerEpoch,
     batches: sameEpoch ? before.batches : [],
-    coordinatorEpoch,
+    coordinatorEpoch: marker.coordinatorEpoch,
     lastTimestamp: append.maxTimestamp,
     currentTxnFirstOffset: -1,
     markerOffset: append.baseOffset,
+    lastCommitNumber: marker.type === 'COMMIT' ? marker.transactionNumber : lastCommitIn(before, append.producerEpoch),
   }
 }
 
@@ -367,11 +382,25 @@ function checkMarker(append: ProducerAppend, coordinatorEpoch: number, before: P
       `the marker's epoch ${append.producerEpoch} is not above that of the open transaction of producer ${append.producerId}`,
     )
   }
+  if (origin.kind === 'coordinator' && origin.lowestNumber !== undefined && mayEndLaterTransaction(before, origin.lowestNumber))
+    return refuse(ErrorCode.INVALID_PRODUCER_EPOCH, `the open transaction of producer ${append.producerId} may be later than the marker's`)
   if (coordinatorEpoch >= before.coordinatorEpoch) return accept
   return refuse(
     ErrorCode.TRANSACTION_COORDINATOR_FENCED,
     `coordinator epoch ${coordinatorEpoch} is older than ${before.coordinatorEpoch} of producer ${before.producerId}`,
   )
+}
+
+/**
+ * Before transaction version 2, consecutive transactions share an epoch. The open one is the marker's own only if the partition has yet
+ * to commit that one, which a lower number of its last commit shows. Stored numbers wrap around.
+ */
+function mayEndLaterTransaction(entry: ProducerEntry, lowestNumber: number): boolean {
+  const last = lastCommitIn(entry, entry.epoch)
+  if (entry.currentTxnFirstOffset < 0 || last === noCommit) return false
+  if (last === undefined) return true
+  const ahead = (last - (lowestNumber % transactionNumberModulus) + transactionNumberModulus) % transactionNumberModulus
+  return ahead < transactionNumberModulus / 2
 }
 
 function outOfOrder(append: ProducerAppend, before: ProducerEntry): ProducerVerdict {

@@ -307,6 +307,7 @@ broker:
   odradek.server.brokers: {"pattern":"[+-]?\\d+","min":1,"max":64,"expected":"an integer of at least 1 and at most 64"}
   odradek.server.id.step: {"pattern":"[+-]?\\d+","min":1,"max":2147483647,"expected":"an integer of at least 1 and at most 2147483647"}
   odradek.server.port.step: {"pattern":"[+-]?\\d+","min":1,"max":2147483647,"expected":"an integer of at least 1 and at most 2147483647"}
+  odradek.transaction.abort.forgotten.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.transaction.state.max.bytes: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.unclean.recovery.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.unclean.recovery.wait.ms: {"pattern":"[+-]?\\d+","min":-1,"max":2147483647,"expected":"an integer of at least -1 and at most 2147483647"}

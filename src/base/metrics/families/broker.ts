@@ -45,6 +45,14 @@ export const brokerFamilies = {
 export const transactionFamilies = {
   completed: counter('odradek_transactions_completed_total', 'Transactions that this coordinator committed or aborted.', ['result']),
   timedOut: counter('odradek_transactions_timed_out_total', 'Transactions that exceeded their transaction.timeout.ms.'),
+  recoveredIds: counter(
+    'odradek_transactional_ids_recovered_total',
+    'Transactional ids whose producers were fenced because `__transaction_state` may have lost records.',
+  ),
+  forgotten: counter(
+    'odradek_transactions_forgotten_total',
+    'Open transactions of leader partitions that were aborted because no coordinator knew them.',
+  ),
   awaitingMarkers: gauge('odradek_transactions_awaiting_markers', 'Ended transactions whose markers are not all written.'),
 }
 
