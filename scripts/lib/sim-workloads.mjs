@@ -58,6 +58,11 @@ export const workloads = {
   restores: { module: 'restores/run-seed', summary: 'restore older disks and metadata, unmount volumes, and cut all power' },
   blackouts: { module: 'blackouts/run-seed', summary: 'cut all power repeatedly, with bad disks, failed fsyncs and late hosts' },
   retention: { module: 'retention/run-seed', shrinks: 'steps', summary: 'give one broker a wrong clock or retention, and fail others' },
+  'transaction-loss': {
+    module: 'transaction-loss/run-seed',
+    shrinks: 'steps',
+    summary: "run transactions while their coordinator's log loses records",
+  },
   combined: { module: 'combined/run-seed', summary: 'run all features in one cluster, through long absences and recoveries' },
   backups: { module: 'combined/run-seed', summary: 'shorter combined runs, with more backups and restores' },
   'backup-timer': {

@@ -27,7 +27,13 @@ const shareGroups = [
   `${compat}queues`,
   'test/broker/failover/dead-letters',
 ]
-const transactions = [campaign, `${simulated}mirroring/mirror-producers`, 'test/coordinators/transactions/', `${compat}transactions-`]
+const transactions = [
+  campaign,
+  'src/sim/transaction-loss/',
+  `${simulated}mirroring/mirror-producers`,
+  'test/coordinators/transactions/',
+  `${compat}transactions-`,
+]
 const schemaRegistry = [
   'test/schemas/',
   `${compat}schema-registry`,

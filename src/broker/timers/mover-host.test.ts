@@ -16,6 +16,8 @@ import { OdradekError } from '../../base/odradek-error.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 import { runMover } from '../../client/worker/mover.ts'
 import { moverHostOf } from '../metadata/mover-placement.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { loseStateFrom, stateLogEnd } from '../../sim/transaction-loss/cluster.ts'
 import { describeQueue } from '../../admin/queues/describe-queue.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
@@ -64,6 +66,43 @@ test('jobs come due without a worker, and carry their due time, whatever the def
   const writer = new MetricWriter()
   await run(broker(1).collectMetrics(writer))
   assert.match(writer.finish(), /^odradek_queue_movers 1$/m)
+})
+
+for (const [lost, keptRecords] of [
+  ['the completion of a move', -1],
+  ["the mover's transactional id", -Infinity],
+] as const)
+  test(`jobs come due after a power loss has taken ${lost}`, async () => {
+    const { world, send, expectAll } = await start({ properties: { 'transaction.state.log.num.partitions': '1' } })
+    await send(100)
+    await expectAll(2_000)
+    const end = stateLogEnd(world) + keptRecords
+    await send(...Array.from({ length: 20 }, (_, at) => 500 * at), 14_000)
+    await world.clock.advance(12_000)
+    loseStateFrom(world, 1, end)
+    await world.startAll()
+    await send(1_000)
+    await expectAll(20_000)
+  })
+
+test('a mover that a recovery has fenced continues', async () => {
+  const stateTopic = { 'transaction.state.log.num.partitions': '1', 'transaction.state.log.replication.factor': '1' }
+  const { world, send, expectAll } = await start({ brokers: 3, properties: { ...stateTopic, 'transaction.state.log.min.isr': '1' } })
+  await send(100)
+  await expectAll(2_000)
+  const coordinator = world.leaderOf(TRANSACTIONS_TOPIC, 0)
+  // The restart moves the mover to another broker.
+  await world.stop(coordinator)
+  world.start(coordinator)
+  await world.untilAllServe()
+  await send(100)
+  await expectAll(10_000)
+  assert.notEqual(coordinator, moverHostOf(world.image(), 'jobs'))
+  loseStateFrom(world, coordinator, stateLogEnd(world) - 1)
+  world.start(coordinator)
+  await world.untilAllServe()
+  await send(1_000, 3_000)
+  await expectAll(10_000)
 })
 
 test('another member gets partitions only while the brokers are switched off', async () => {

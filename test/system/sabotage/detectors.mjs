@@ -6,6 +6,7 @@ import { runSeed } from '../../../src/sim/campaign/run-seed.ts'
 import { runSeed as runDelays } from '../../../src/sim/campaign/share/delays/run-seed.ts'
 import { runSeed as runCondition } from '../../../src/sim/client/conditions/run-seed.ts'
 import { runSeed as runBackupTimer } from '../../../src/sim/backup-timer/run-seed.ts'
+import { runSeed as runTransactionLoss } from '../../../src/sim/transaction-loss/run-seed.ts'
 import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
 import { simulateJournal } from '../../../src/sim/journal/simulate-journal.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
@@ -75,6 +76,7 @@ const simulations = {
   'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),
   restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),
   combined: async (seed, overrides) => findingOfSeed(await runCombined(seed, { overrides })),
+  'transaction-loss': async (seed, overrides) => findingOfSeed(await runTransactionLoss(seed, { overrides })),
   'backup-timer': async (seed, overrides) => findingOfSeed(await runBackupTimer(seed, { overrides })),
 }
 

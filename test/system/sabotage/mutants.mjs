@@ -21,6 +21,7 @@ import { retentionMutants } from './mutants/retention.mjs'
 import { shareMutants } from './mutants/share.mjs'
 import { silentMutants } from './mutants/silent.mjs'
 import { storageMutants } from './mutants/storage.mjs'
+import { transactionRecoveryMutants } from './mutants/transaction-recovery.mjs'
 import { transactionMutants } from './mutants/transactions.mjs'
 
 /**
@@ -51,6 +52,7 @@ export const mutants = [
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
   ...of('Retention', retentionMutants),
+  ...of('Transaction recovery', transactionRecoveryMutants),
   ...of('Share groups', shareMutants),
   ...of('Delayed jobs', jobTimerMutants),
   ...of('Copies of jobs', jobCopyMutants),

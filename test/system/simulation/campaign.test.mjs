@@ -102,6 +102,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/transaction-loss/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', 4 * Math.floor(seeds / 16)],
+  ['zookeeper', 2 * Math.floor(seeds / 16)],
+].filter(([, runs]) => runs > 0)) {
+  test(`the transactions of ${count} ${quorum} clusters recover after their coordinator's log has lost records`, async (t) => {
+    const { status, out } = await simulate('--workload', 'transaction-loss', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 // In the integration tier, src/sim/backup-timer/simulation.test.ts runs the only seeds.
 for (const [quorum, count] of [
   ['kraft', 8 * Math.floor(seeds / 16)],

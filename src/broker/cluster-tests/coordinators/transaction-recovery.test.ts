@@ -1,0 +1,194 @@
+// @tier integration
+// @needs only-cpu
+// @always lost records
+// @seconds 15
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { apis } from '../../../protocol/apis.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { ask, textsOf } from '../../../sim/cluster-requests.ts'
+import { replicaOn } from '../../../sim/combined/context.ts'
+import { readReplicas } from '../../../sim/combined/replica-reader.ts'
+import {
+  createWorld,
+  dropBatchesFrom,
+  loseStateFrom,
+  startStoppedNodes,
+  startWithTopics,
+  stateLogEnd,
+  topic,
+  untilRecovered,
+} from '../../../sim/transaction-loss/cluster.ts'
+import { Producer, type Protocol } from '../../../sim/transaction-loss/producer.ts'
+
+async function start(protocol: Protocol, brokers = 1, properties: Readonly<Record<string, string>> = {}) {
+  const events: string[] = []
+  const world = createWorld(brokers, 1, { onLine: (it) => void events.push(it.event) }, properties)
+  await startWithTopics(world)
+  const run = <T>(work: Promise<T>): Promise<T> => world.run(work, 60_000)
+  const restart = async (): Promise<void> => {
+    startStoppedNodes(world)
+    await run(untilRecovered(world))
+  }
+  const write = (producer: Producer, value: string, partition = 0) => run(producer.write({ topic, partition }, value))
+  return {
+    world,
+    events,
+    run,
+    restart,
+    write,
+    open: async (transactionalId = 'app'): Promise<Producer> => {
+      const producer = new Producer(world, transactionalId, protocol)
+      assert.equal(await run(producer.init()), 'NONE')
+      return producer
+    },
+    /** Begins a transaction with the record `number` in partitions 0 and 1, and that offset. */
+    begin: async (producer: Producer, number: number): Promise<void> => {
+      for (const partition of [0, 1]) assert.equal(await write(producer, String(number), partition), 'NONE')
+      assert.equal(await run(producer.sendOffset(number)), 'NONE')
+    },
+    /** Returns the end of `__transaction_state` without the CompleteCommit record. */
+    commit: async (producer: Producer): Promise<number> => {
+      assert.equal(await run(producer.end(true)), 'NONE')
+      await world.clock.advance(100)
+      return stateLogEnd(world) - 1
+    },
+    recoverFrom: async (end: number): Promise<void> => {
+      for (const id of world.brokerIds) loseStateFrom(world, id, end)
+      await restart()
+    },
+    /** Waits until the partition has no open transaction. */
+    read: async (partition = 0) => textsOf((await run(readReplicas(world, topic, false, partition)))[0]?.records ?? []),
+    isOpen: (partition = 0) => replicaOn(world, world.leaderOf(topic, partition), topic, partition)?.log.oldestTransaction() !== undefined,
+  }
+}
+
+for (const protocol of [1, 2] as const) {
+  for (const brokers of [1, 3])
+    test(`applications write at their first start after 20 lost transactions (protocol ${protocol}, ${brokers} node(s))`, async () => {
+      const { open, begin, commit, recoverFrom, read, write } = await start(protocol, brokers)
+      const zombies = [await open('idle'), await open('prepared')]
+      const ends: number[] = []
+      for (let round = 0; round <= 20; round += 1)
+        for (const producer of zombies) {
+          await begin(producer, round)
+          ends.push(await commit(producer))
+        }
+      await recoverFrom(ends[1] ?? NaN)
+      for (const zombie of zombies) {
+        assert.equal(await write(zombie, 'zombie'), protocol === 1 ? 'PRODUCER_FENCED' : 'INVALID_PRODUCER_EPOCH')
+        const producer = await open(zombie.transactionalId)
+        await begin(producer, 21)
+        await commit(producer)
+      }
+      assert.equal((await read()).length, 44)
+    })
+
+  test(`a surviving PrepareCommit does not commit a later transaction (protocol ${protocol})`, async () => {
+    const { run, open, begin, commit, write, recoverFrom, read } = await start(protocol)
+    const producer = await open()
+    await begin(producer, 1)
+    const end = await commit(producer)
+    await begin(producer, 2)
+    assert.equal(await write(producer, 'in a partition that the coordinator forgets', 2), 'NONE')
+    await recoverFrom(end)
+    assert.deepEqual([await read(0), await read(1), await read(2), await run(producer.stableOffset())], [['1'], ['1'], [], 1])
+    assert.equal(await run(producer.end(true)), 'PRODUCER_FENCED')
+  })
+
+  test(`a surviving PrepareCommit commits the partitions that lack its marker (protocol ${protocol})`, async () => {
+    const { world, run, open, begin, commit, recoverFrom, read } = await start(protocol)
+    const producer = await open()
+    await begin(producer, 1)
+    await commit(producer)
+    await begin(producer, 2)
+    const end = await commit(producer)
+    world.kill(1)
+    dropBatchesFrom(world, 1, { topic, partition: 1 }, 3)
+    dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
+    await recoverFrom(end)
+    assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [['1', '2'], ['1', '2'], 2])
+  })
+
+  test(`a forgotten id's transaction is aborted, and a long one of a new producer is not (protocol ${protocol})`, async () => {
+    const { world, run, open, begin, commit, recoverFrom, read } = await start(protocol, 3)
+    const forgotten = await open('forgotten')
+    await begin(forgotten, 1)
+    await recoverFrom(0)
+    const producer = await open()
+    await begin(producer, 2)
+    await world.clock.advance(10_000)
+    await commit(producer)
+    assert.deepEqual([await read(), await run(forgotten.stableOffset())], [['2'], -1])
+    assert.equal(await run(forgotten.init()), 'PRODUCER_FENCED')
+  })
+}
+
+test('a transaction stays open while a coordinator cannot be asked', async () => {
+  const properties = { 'transaction.state.log.replication.factor': '1', 'transaction.state.log.min.isr': '1' }
+  const { world, restart, open, begin, commit, read } = await start(2, 3, properties)
+  const coordinator = world.leaderOf(TRANSACTIONS_TOPIC, 0)
+  loseStateFrom(world, coordinator, 0)
+  await restart()
+  const producer = await open()
+  await begin(producer, 1)
+  world.kill(coordinator)
+  await world.clock.advance(20_000)
+  await restart()
+  await commit(producer)
+  assert.deepEqual([await read(0), await read(1)], [['1'], ['1']])
+})
+
+test('a restart of a single node is no loss, also after an earlier one', async () => {
+  const { world, open, begin, commit, recoverFrom, restart, read } = await start(2)
+  await recoverFrom(0)
+  const producer = await open()
+  await begin(producer, 1)
+  world.kill(1)
+  await restart()
+  await commit(producer)
+  assert.deepEqual(await read(), ['1'])
+})
+
+test('a hanging transaction is left to the operator while its producer id is in use', async () => {
+  const { world, open, write, commit, recoverFrom, restart, isOpen } = await start(1)
+  await recoverFrom(0)
+  const producer = await open()
+  assert.equal(await write(producer, 'committed'), 'NONE')
+  await commit(producer)
+  world.kill(1)
+  dropBatchesFrom(world, 1, { topic, partition: 0 }, 1)
+  await restart()
+  await world.clock.advance(10_000)
+  assert.equal(isOpen(), true)
+})
+
+test('the aborts of forgotten transactions can be switched off and on', async () => {
+  const name = 'odradek.transaction.abort.forgotten.enable'
+  const { world, open, begin, recoverFrom, isOpen, read } = await start(2, 1, { [name]: 'false' })
+  await begin(await open(), 1)
+  await recoverFrom(0)
+  await world.clock.advance(10_000)
+  assert.equal(isOpen(), true)
+  const resources = [{ resourceType: 4, resourceName: '', configs: [{ name, configOperation: 0, value: 'true' }] }]
+  await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+  assert.deepEqual(await read(), [])
+})
+
+for (const brokers of [1, 3])
+  for (const fault of ['kill -9', 'a power loss in durable mode'])
+    test(`a transaction commits after ${fault} of ${brokers} node(s)`, async () => {
+      const isDurable = fault !== 'kill -9'
+      const { world, events, restart, open, begin, commit, read } = await start(
+        2,
+        brokers,
+        isDurable ? { 'log.flush.interval.messages': '1' } : {},
+      )
+      const producer = await open()
+      await begin(producer, 1)
+      for (const id of world.brokerIds) world.kill(id, isDurable)
+      await restart()
+      await world.clock.advance(10_000)
+      await commit(producer)
+      assert.deepEqual([await read(), events.includes('transactional-id-recovered')], [['1'], false])
+    })

@@ -1,0 +1,68 @@
+import { type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { segmentName, segmentSuffix } from '../../log/segments/segment.ts'
+import { apis } from '../../protocol/apis.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { obstacles } from '../campaign/progress.ts'
+import { ask, createTopic } from '../cluster-requests.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../cluster-world.ts'
+import { eventually, replicaOn } from '../combined/context.ts'
+
+export const topic = 'ledger'
+export const partitions: readonly TopicPartition[] = [0, 1, 2].map((partition) => ({ topic, partition }))
+
+/** No topic is durable, and each coordinator has one partition. */
+export function createWorld(
+  brokers: number,
+  seed: number,
+  options: ClusterWorldOptions = {},
+  overrides: Readonly<Record<string, string>> = {},
+): ClusterWorld {
+  const minIsr = String(Math.min(2, brokers))
+  const properties = {
+    'min.insync.replicas': minIsr,
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': String(brokers),
+    'transaction.state.log.min.isr': minIsr,
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': String(brokers),
+    ...overrides,
+  }
+  return new ClusterWorld(brokers, seed, properties, options)
+}
+
+/** Advances time itself. */
+export async function startWithTopics(world: ClusterWorld): Promise<void> {
+  await world.startAll(20_000)
+  await createTopic(world, topic, world.nodes.size, {}, partitions.length)
+  for (const keyType of [0, 1]) await ask(world, 1, apis.findCoordinator, { keyType, coordinatorKeys: ['any'] })
+  await world.clock.advance(1_000)
+}
+
+/** The end of the longest running replica of `__transaction_state`. */
+export function stateLogEnd(world: ClusterWorld): Offset {
+  return Math.max(0, ...world.brokerIds.map((id) => replicaOn(world, id, TRANSACTIONS_TOPIC)?.log.logEndOffset ?? 0))
+}
+
+/** A power loss of one node, in which the kernel has written back everything except the batches of `__transaction_state` from `end` on. */
+export function loseStateFrom(world: ClusterWorld, id: NodeId, end: Offset): void {
+  world.kill(id)
+  dropBatchesFrom(world, id, { topic: TRANSACTIONS_TOPIC, partition: 0 }, end)
+  world.node(id).disk.reboot()
+}
+
+/** The node must be stopped, and the log must have one segment. */
+export function dropBatchesFrom(world: ClusterWorld, id: NodeId, at: TopicPartition, end: Offset): void {
+  const { disk, config } = world.node(id)
+  const path = `${config.logDirs[0]}/${partitionName(at.topic, at.partition)}/${segmentName(0)}${segmentSuffix.log}`
+  // An empty log has no file.
+  disk.fileAt(path)?.dropTail(world.bytesOf(id, at.topic, at.partition, end).length)
+}
+
+export function startStoppedNodes(world: ClusterWorld): void {
+  for (const { id, incarnation } of world.nodes.values()) if (incarnation === null) world.start(id)
+}
+
+/** @throws Violation */
+export function untilRecovered(world: ClusterWorld): Promise<void> {
+  return eventually(world, 'REP-15', () => obstacles(world, world.brokerIds).join('; ') || null)
+}

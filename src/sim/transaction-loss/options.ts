@@ -1,0 +1,28 @@
+import { Prng } from '../../base/prng.ts'
+import type { Protocol } from './producer.ts'
+
+/** README.md describes each step. */
+export type Step = 'lostState' | 'lostTwice' | 'lostThenFailover' | 'powerLoss' | 'killOne' | 'killAll'
+
+export interface TransactionLossOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly brokers: 1 | 3
+  /** Each application draws one of them. */
+  readonly protocols: readonly Protocol[]
+  readonly steps: readonly Step[]
+}
+
+const steps: readonly Step[] = ['lostState', 'lostState', 'lostTwice', 'lostThenFailover', 'powerLoss', 'killOne', 'killAll']
+
+export function drawOptions(seed: number, overrides: Partial<TransactionLossOptions> = {}): TransactionLossOptions {
+  const prng = new Prng(seed + 97_000_003)
+  return {
+    seed,
+    quorum: 'kraft',
+    brokers: prng.pick([1, 3] as const),
+    protocols: prng.pick([[1], [2], [1, 2]] as const),
+    steps: Array.from({ length: prng.between(2, 4) }, () => prng.pick(steps)),
+    ...overrides,
+  }
+}

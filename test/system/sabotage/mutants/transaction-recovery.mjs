@@ -1,0 +1,160 @@
+// Bugs in the recovery of transactions after `__transaction_state` has lost records.
+const unit = { test: 'coordinators/transactions/recovery.test.ts' }
+const scripted = { test: 'broker/cluster-tests/coordinators/transaction-recovery.test.ts' }
+const simulated = { simulation: 'transaction-loss', seeds: 10, overrides: { brokers: 1, steps: ['lostState'] } }
+const simulatedKills = { simulation: 'transaction-loss', seeds: 10, overrides: { brokers: 1, steps: ['killOne'] } }
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const transactionRecoveryMutants = [
+  {
+    name: 'a coordinator trusts its log after an unclean election',
+    history: 'Odradek 0.7.0: after a power loss, an application was fenced once for each lost transaction',
+    rule: 'T-11',
+    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < trustedFrom', replace: 'false' }],
+    detectors: [simulated, unit],
+  },
+  {
+    name: 'every failover counts as a loss',
+    history: 'Hypothetical: the recovery is tied to a new coordinator, not to evidence',
+    rule: 'T-12',
+    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < trustedFrom', replace: 'true' }],
+    detectors: [simulatedKills, unit],
+  },
+  {
+    name: 'a marker that is refused for its epoch is given up',
+    history: 'Odradek 0.7.0 and Kafka: the id stayed in PrepareCommit for ever',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'broker/coordinators/marker-sender.ts',
+        find: 'return this.onOutdated(marker)',
+        replace: 'return this.onFenced(marker, errorName(result))',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a refused marker completes the transaction without a fence',
+    history: 'Hypothetical: the refusal is the only evidence of a loss, and is ignored',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'coordinators/transactions/transaction-state-machine.ts',
+        find: 'const mustFence = wasRefused || this.isInDoubt(transactionalId)',
+        replace: 'const mustFence = this.isInDoubt(transactionalId)',
+      },
+    ],
+    detectors: [unit],
+  },
+  {
+    name: 'a zombie of a forgotten id gets a new producer id',
+    history: 'Odradek 0.7.0 and Kafka: an unknown id is taken for an expired one (KIP-360)',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'coordinators/transactions/recovery.ts',
+        find: 'return current === undefined || (',
+        replace: 'return current !== undefined && (',
+      },
+    ],
+    detectors: [unit],
+  },
+  {
+    name: 'the fence keeps the last producer epoch',
+    history: "Hypothetical: a zombie's InitProducerId is taken for a retry",
+    rule: 'T-11',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: '    lastProducerEpoch: NO_PRODUCER_EPOCH,\n', replace: '' }],
+    detectors: [unit],
+  },
+  {
+    name: 'a retried abort returns the reserved epoch',
+    history: 'Hypothetical: a zombie in the last epoch gets past its fence',
+    rule: 'T-11',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: "current.state === 'CompleteAbort' && ", replace: 'false && ' }],
+    detectors: [unit],
+  },
+  {
+    name: 'a request is decided before its id is fenced',
+    history: 'Hypothetical: its record hides the doubt from the next coordinator',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'coordinators/transactions/transaction-state-machine.ts',
+        find: 'if (this.isInDoubt(transactionalId)) return respond(',
+        replace: 'if (false) return respond(',
+      },
+    ],
+    detectors: [unit],
+  },
+  {
+    name: 'a surviving PrepareCommit commits a later transaction',
+    history: 'Odradek 0.7.0 and Kafka: under protocol 1, a repeated marker ends whatever is open',
+    rule: 'T-2',
+    edits: [{ file: 'log/producers/producer-state.ts', find: 'return ahead < transactionNumberModulus / 2', replace: 'return false' }],
+    detectors: [scripted],
+  },
+  {
+    name: 'a surviving PrepareCommit is aborted',
+    history: 'Hypothetical: the recovery splits a transaction whose decision it has',
+    rule: 'T-1',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: "return 'committing'", replace: "return 'uncommitted'" }],
+    detectors: [scripted],
+  },
+  {
+    name: 'forgotten transactions stay open',
+    history: 'Odradek 0.7.0 and Kafka: they held the last stable offset until an operator aborted them',
+    rule: 'T-11',
+    edits: [
+      { file: 'broker/transactions/forgotten-transactions.ts', find: 'if (open.length > 0) await this.abortUnowned(open)', replace: '' },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a transaction is aborted while its producer id is in use',
+    history: 'Hypothetical: the marker fences a healthy producer in that partition',
+    rule: 'T-12',
+    edits: [
+      {
+        file: 'broker/transactions/forgotten-transactions.ts',
+        find: 'if (!owners.some((it) => mayUse(it, producerId)))',
+        replace: 'if (true)',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a silent coordinator counts as having no transactions',
+    history: 'Hypothetical: an outage after an old loss aborts live transactions',
+    rule: 'T-12',
+    edits: [
+      {
+        file: 'broker/coordinators/transaction-coordinator.ts',
+        find: '      if (!(error instanceof PeerError)) throw error\n      return null',
+        replace: '      if (!(error instanceof PeerError)) throw error\n      return []',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a sole replica stays RECOVERING',
+    history: 'Found by the simulation: after one loss, each restart of a single node fenced all producers',
+    rule: 'T-12',
+    edits: [
+      {
+        file: 'broker/transactions/recovery-reporter.ts',
+        find: 'if (replica !== undefined) this.hosted.maybeReportRecovered(replica)',
+        replace: '',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a recovery of the metadata counts as a loss',
+    history: 'Found by a test: its elections are unclean, so intact transactions were aborted',
+    rule: 'T-12',
+    edits: [
+      { file: 'coordinators/transactions/recovery.ts', find: 'earlier.every((it) => isBeforeRecovery(it, lossyEpoch))', replace: 'false' },
+    ],
+    detectors: [unit],
+  },
+]
