@@ -146,7 +146,7 @@ export class BrokerNode {
     this.parts.shares.skipTime(ms)
     await this.parts.transactions.skipTime(ms)
     await this.parts.groups.skipTime(ms)
-    await this.parts.context.retention.assumingSession(async () => {
+    await this.parts.context.retention.decidingAlone(async () => {
       await this.parts.shareRetention.run()
       await this.parts.logDirs.runTimedTasks()
     })

@@ -67,7 +67,9 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   async expire(retention: Pick<RetentionAgreement, 'limitsOf'>, commandOf: (agreed: RetentionLimits) => Command): Promise<void> {
     const expireIn = async ({ hosted, coordinated }: Entry<CoordinatedPartition<Command, Rec, Reply>>): Promise<void> => {
       const agreed = await retention.limitsOf(hosted)
-      if (agreed !== null && coordinated.isActive) coordinated.submitInternal(commandOf(agreed))
+      // This broker's clock dates the entries. While it is behind, the others' clocks would expire new ones.
+      if (agreed !== null && coordinated.isActive)
+        coordinated.submitInternal(commandOf({ ...agreed, now: Math.min(agreed.now, this.clock.wall()) }))
     }
     await Promise.all(Array.from(this.entries.values(), expireIn))
   }

@@ -170,19 +170,13 @@ export class BackgroundTasks {
   private async eachPartition(task: Task, partitions: readonly HostedPartition[], work: PartitionWork): Promise<void> {
     const budget = budgetOf(this.clock)
     for (const chunk of chunked(partitions, partitionsPerPollMax)) {
-      const polls = chunk.map((partition) => ({
-        partition,
-        config: partition.log.config,
-        limits: this.options.retention.limitsOf(partition),
-      }))
+      const polls = chunk.map((partition) => ({ partition, limits: this.options.retention.limitsOf(partition) }))
       await Promise.allSettled(polls.map((it) => it.limits))
-      for (const { partition, config, limits } of polls) {
+      for (const { partition, limits } of polls) {
         if (budget.mustWait('retention')) await budget.nextSlice('retention')
         if (this.stopped) return
         await this.attempt(task, partition, async () => {
-          const polled = await limits
-          // An operator may have raised the retention since the poll.
-          const agreed = partition.log.config === config ? polled : null
+          const agreed = await limits
           const isHosted = this.hosted.peek(partition.topicId, partition.partition) === partition
           if (isHosted && partition.directory.failure === null) work(partition, agreed)
         })

@@ -39,6 +39,8 @@ export class MetadataView {
   image = new ClusterImage()
   /** The offset of the last record in the image; -1 if there is none. */
   appliedOffset: Offset = -1
+  /** No setting has changed after this offset. */
+  configOffset: Offset = -1
   /**
    * Whether the image continues the timeline that this broker's disks knew. It is set before the replicas start, and with each snapshot.
    * `unknown`: there is no evidence, as after an upgrade. `broken`: an operator has accepted a loss of metadata.
@@ -85,6 +87,7 @@ export class MetadataView {
     this.appliedOffset = lastOffset
     const changes = withoutTimeline(this.image.takeChanges())
     for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
+    if (changes.configs.length > 0) this.configOffset = lastOffset
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
     this.notify(changes)
     return changes
@@ -102,6 +105,7 @@ export class MetadataView {
     this.acls?.loadSnapshot(snapshot.batches())
     this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1
+    this.configOffset = this.appliedOffset
     this.reconfigure()
     this.notify(null)
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { agreedLimits, classify, type Limit, type Poll, type RetentionLimits, type Vote } from './agreed-limits.ts'
+import { agreedLimits, classify, type Limit, type Poll, type RetentionLimits, type Vote, withoutOutdatedVotes } from './agreed-limits.ts'
 
 const right: RetentionLimits = {
   now: 1_000,
@@ -19,8 +19,10 @@ const withLimits = (value: number): RetentionLimits => ({ ...right, ...Object.fr
 const wrongVotes = [{ ...right, now: 5_000 }, { ...right, now: 200 }, withLimits(0), withLimits(900), withLimits(-1), withLimits(2 ** 63)]
 
 /** Broker 1 polls. */
-function pollOf(isr: readonly number[], votes: readonly (Vote | 'fenced')[], facts: Partial<Poll> = {}): Poll {
-  const asked = votes.flatMap((vote, at) => (vote === 'fenced' ? [] : [[at + 1, vote] as const]))
+function pollOf(isr: readonly number[], votes: readonly (RetentionLimits | Vote | 'fenced')[], facts: Partial<Poll> = {}): Poll {
+  const asked = votes.flatMap((vote, at) =>
+    vote === 'fenced' ? [] : [[at + 1, typeof vote === 'object' ? { metadataOffset: 0, configOffset: 0, ...vote } : vote] as const],
+  )
   return { brokerId: 1, isr, votes: new Map(asked), hasSession: true, awaitsOthers: false, isDiskFull: false, ...facts }
 }
 
@@ -69,6 +71,20 @@ test('one wrong broker of three changes nothing, whichever broker polls', () => 
 test('a limit near Long.MAX_VALUE means never', () => {
   assert.deepEqual(agreedLimits(pollOf([1], [withLimits(Number.MAX_SAFE_INTEGER)])), withLimits(-1))
   assert.deepEqual(agreedLimits(pollOf([1], [withLimits(2 ** 51)])), withLimits(2 ** 51))
+})
+
+test('a broker that lacks the latest change of a setting has no vote, unless it cannot catch up and a disk is full', () => {
+  const raised = { ...withLimits(-1), metadataOffset: 9, configOffset: 5 }
+  const at = (metadataOffset: number): Vote => ({ ...right, metadataOffset, configOffset: 0 })
+  const limitsOf = (votes: readonly Vote[], facts: Partial<Poll> = {}) =>
+    agreedLimits(withoutOutdatedVotes(pollOf([1, 2, 3], votes, facts)))
+  assert.equal(limitsOf([raised, at(4), at(4)]), null)
+  assert.equal(limitsOf([at(4), at(4), raised]), null)
+  assert.equal(limitsOf([raised, at(4), at(4)], { isDiskFull: true }), null)
+  assert.equal(limitsOf([raised, at(4), at(4)], { hasSession: false }), null)
+  assert.deepEqual(limitsOf([raised, at(5), at(5)]), right)
+  assert.deepEqual(limitsOf([at(0), 'unable', 'unable']), right)
+  assert.deepEqual(limitsOf([raised, at(4), at(4)], { isDiskFull: true, hasSession: false }), right)
 })
 
 const noSession = { hasSession: false }

@@ -1,8 +1,8 @@
 // The promise: data expires only if most in-sync replicas would delete it, by their own clocks and settings. One broker with a wrong clock,
-// a wrong setting or outdated metadata therefore deletes nothing early, and among three it delays nothing either (decision 0196).
+// a wrong setting or outdated metadata therefore deletes nothing early, and among three it is outvoted either way (decision 0196).
 //
 // A broker that no other can check is trusted. So is a majority that is wrong in the same way.
-import type { Millis, NodeId, Timestamp } from '../../base/units.ts'
+import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import { assertMostAgree } from './agreement-invariant.ts'
 
 /** A broker's clock, and its limits for one topic. A limit of -1 never deletes. */
@@ -23,17 +23,24 @@ export interface RetentionLimits {
 export type Limit = Exclude<keyof RetentionLimits, 'now'>
 export type AgeLimit = Exclude<Limit, 'retentionBytes' | 'deleteRetentionMs'>
 
-/** `silent`: the broker did not respond, or does not know the topic. `unable`: it runs Kafka or an older release, and deletes alone. */
-export type Vote = RetentionLimits | 'silent' | 'unable'
+export interface CastVote extends RetentionLimits {
+  /** The last metadata that the broker has applied. */
+  readonly metadataOffset: Offset
+  /** That metadata has no change of a setting after this offset. */
+  readonly configOffset: Offset
+}
+
+/** `silent`: the broker did not respond, or lacks the metadata. `unable`: it runs Kafka or an older release, and deletes alone. */
+export type Vote = CastVote | 'silent' | 'unable'
 
 export interface Poll {
   readonly brokerId: NodeId
   readonly isr: readonly NodeId[]
   /** The vote of each broker that was asked, and this broker's own. Fenced brokers are not asked. */
   readonly votes: ReadonlyMap<NodeId, Vote>
-  /** This broker has a session with the controller, so its ISR and its settings are current. */
+  /** This broker has a session with the controller, so its ISR and its settings are recent. */
   readonly hasSession: boolean
-  /** All other brokers are fenced, but not for long yet. */
+  /** The brokers of all other hosts are fenced, but not for long yet. */
   readonly awaitsOthers: boolean
   /** The replica's log directory rejects appends. */
   readonly isDiskFull: boolean
@@ -56,6 +63,15 @@ interface Quorum {
 
 /** A limit above this, such as Long.MAX_VALUE, is a way to write "never". Below it, sums with timestamps are exact. */
 const amountMax = 2 ** 51
+
+/** An operator may just have raised a limit. A broker that lacks a change which another voter has applied must not outvote it. */
+export function withoutOutdatedVotes(poll: Poll): Poll {
+  // Without a controller, no broker can catch up.
+  if (poll.isDiskFull && !poll.hasSession) return poll
+  const latestChange = Math.max(...allVotes(poll).map((vote) => vote.configOffset))
+  const isOutdated = (vote: Vote): boolean => typeof vote === 'object' && vote.metadataOffset < latestChange
+  return { ...poll, votes: new Map(Array.from(poll.votes, ([id, vote]) => [id, isOutdated(vote) ? 'silent' : vote])) }
+}
 
 export function classify(poll: Poll): Situation {
   // After a total outage, only the election shows which replicas count.
@@ -158,10 +174,10 @@ function majorityOf(voters: readonly NodeId[]): number {
   return voters.length === 0 ? 0 : Math.floor(voters.length / 2) + 1
 }
 
-function votesOf({ votes }: Poll, brokers: Iterable<NodeId>): readonly RetentionLimits[] {
+function votesOf({ votes }: Poll, brokers: Iterable<NodeId>): readonly CastVote[] {
   return Array.from(brokers, (id) => votes.get(id)).filter((vote) => typeof vote === 'object')
 }
 
-function allVotes(poll: Poll): readonly RetentionLimits[] {
+function allVotes(poll: Poll): readonly CastVote[] {
   return votesOf(poll, poll.votes.keys())
 }

@@ -1,4 +1,5 @@
 import { chunked } from '../../base/grouped.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -7,6 +8,8 @@ import type { BrokerRequests } from '../channels/broker-channel.ts'
 import type { Vote } from './agreed-limits.ts'
 
 const timeoutMs: Millis = 2_000
+/** After a timeout, nobody waits for the broker this long. Otherwise each of many compaction passes would wait for its own timeout. */
+const skipMs: Millis = 30_000
 /** The peer handles a request without yielding. */
 const topicsPerRequestMax = 2_000
 
@@ -19,13 +22,13 @@ type VoteOf = (topicId: Uuid) => Vote
 export class PeerVotes {
   private readonly channel: BrokerRequests
   private readonly brokerId: NodeId
-  private readonly isOutdatedIgnored: () => boolean
+  private readonly clock: Clock
   private next: { readonly topicIds: Set<Uuid>; readonly result: Promise<VoteOf> } | null = null
   private current: Promise<unknown> = Promise.resolve()
+  private skippedUntil: Millis = -Infinity
 
-  /** `isOutdatedIgnored` is true while this broker knows that its own settings are the latest. */
-  constructor(channel: BrokerRequests, brokerId: NodeId, isOutdatedIgnored: () => boolean) {
-    this.isOutdatedIgnored = isOutdatedIgnored
+  constructor(clock: Clock, channel: BrokerRequests, brokerId: NodeId) {
+    this.clock = clock
     this.channel = channel
     this.brokerId = brokerId
   }
@@ -33,6 +36,8 @@ export class PeerVotes {
   async voteOn(topicId: Uuid): Promise<Vote> {
     this.next ??= { topicIds: new Set(), result: this.current.then(() => this.startRound()) }
     this.next.topicIds.add(topicId)
+    // The round still runs, and shows when the broker is back.
+    if (this.clock.mono() < this.skippedUntil) return 'silent'
     return (await this.next.result)(topicId)
   }
 
@@ -49,12 +54,15 @@ export class PeerVotes {
       for (const chunk of chunked(topicIds, topicsPerRequestMax)) {
         const request = { topics: chunk.map((topicId) => ({ topicId })) }
         const response = await this.channel.request(this.brokerId, apis.describeRetention, request, { timeoutMs })
-        if (response.errorCode !== ErrorCode.NONE || (!response.isCurrent && this.isOutdatedIgnored())) break
-        for (const { topicId, ...limits } of response.topics) votes.set(topicId, { ...limits, now: response.now })
+        this.skippedUntil = -Infinity
+        if (response.errorCode !== ErrorCode.NONE) break
+        const { now, metadataOffset, configOffset } = response
+        for (const { topicId, ...limits } of response.topics) votes.set(topicId, { ...limits, now, metadataOffset, configOffset })
       }
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
       if (error.code === 'EUNSUPPORTED') return () => 'unable'
+      if (error.code === 'ETIMEDOUT') this.skippedUntil = this.clock.mono() + skipMs
     }
     return (topicId) => votes.get(topicId) ?? 'silent'
   }

@@ -31,8 +31,8 @@ export function describeWait({ isr, votes, hasSession, awaitsOthers }: Poll): st
   if (isr.length === 0) return 'the partition has no in-sync replica'
   const missing = [...new Set([...isr, ...votes.keys()])].filter((id) => typeof votes.get(id) !== 'object')
   const reasons = [
-    ...(missing.length > 0 ? [`broker ${missing.join(', ')} has not reported its retention`] : []),
-    ...(awaitsOthers ? ['all other brokers are fenced'] : []),
+    ...(missing.length > 0 ? [`broker ${missing.join(', ')} has not responded, or lacks recent metadata`] : []),
+    ...(awaitsOthers ? ['the brokers of all other hosts are fenced'] : []),
     ...(hasSession ? [] : ['this broker has no session with the controller']),
   ]
   return reasons.join(', and ')

@@ -203,18 +203,56 @@ test('two brokers that are cut off from the controller do not outvote a raised r
   assert.deepEqual(countsOf(world), [3, 3, 3])
 })
 
-test('a broker with a session ignores the votes of brokers without one', async () => {
-  const outdated = (handlers: Handlers, id: number): Handlers => ({
-    ...handlers,
-    describeRetention: async (request, context) => {
-      const response = await handlers.describeRetention?.(request, context)
-      return typeof response === 'object' ? { ...response, isCurrent: id === 2 } : assert.fail('no response')
-    },
-  })
-  const world = await startBrokers({ wrapHandlers: outdated })
-  await world.clock.advance(22_000)
-  assert.equal(countsOf(world)[0], 3)
-  assert.ok(world.lines.some((it) => /node 2 info retention-waits.*broker 3, 4 has not reported/.test(it)))
+test('two brokers whose metadata is late do not outvote a raised retention', async () => {
+  let delayMs = 0
+  const world = await startBrokers({ metadataDelayMs: (id) => (id === 2 ? 0 : delayMs) })
+  await world.clock.advance(19_000)
+  delayMs = 4_000
+  const configs = [{ name: 'retention.ms', configOperation: 0, value: '-1' }]
+  const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
+  await ask(world, 2, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+  await world.clock.advance(10_000)
+  assert.deepEqual(countsOf(world), [3, 3, 3])
+  assert.ok(world.lines.some((it) => /node 2 info retention-waits.*broker 3, 4 has not responded, or lacks recent metadata/.test(it)))
+})
+
+test('a broker that does not respond delays one compaction pass, and not each', async () => {
+  const hung = (handlers: Handlers, id: number): Handlers =>
+    id === 4 ? { ...handlers, describeRetention: () => new Promise(() => {}) } : handlers
+  const world = await startBrokers({ wrapHandlers: hung })
+  const topics = ['a', 'b', 'c', 'd', 'e', 'f']
+  for (const topic of topics)
+    await create(world, topic, [2, 3, 4], { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.compaction.lag.ms': '0' })
+  for (const topic of topics) await write(world, topic)
+  await world.until(() => topics.every((it) => world.recordsOf(2, it, 0).length === 2), 5_000)
+})
+
+test('the brokers of one host do not confirm each other', async () => {
+  const world = new ClusterWorld(3, 1, properties, { quorum: 'kraft', controllers: 1 })
+  world.reconfigure(
+    2,
+    new ClusterWorld(2, 1, { ...properties, 'odradek.host.id': '1' }, { quorum: 'kraft', controllers: 1 }).node(2).config,
+  )
+  await world.startAll()
+  await create(world, 't', [1, 3])
+  await write(world, 't')
+  await world.stop(3)
+  shiftClocks(world, [1, 2], 8 * hourMs)
+  await world.clock.advance(4_000)
+  assert.equal(world.recordsOf(1, 't', 0).length, 3)
+})
+
+test('a clock that is behind expires no new offset or transactional id, and does not shorten the life of a remote folder', async () => {
+  const world = new ClusterWorld(3, 1, { ...properties, 'log.message.timestamp.after.max.ms': String(2 * hourMs) })
+  await world.startAll()
+  shiftClocks(world, [1], -1.5 * hourMs)
+  await fill(world)
+  await world.clock.advance(3_000)
+  const { offsets, transactionalIds } = await keptBy1(world)
+  assert.deepEqual([offsets, transactionalIds], [1, 1])
+  shiftClocks(world, [1], 0)
+  await world.clock.advance(3_000)
+  assert.equal(remoteDeletionsOf(world.image()).filter((it) => !it.isStarted).length, 1)
 })
 
 test('beside brokers that cannot vote, records expire while there is a controller', async () => {

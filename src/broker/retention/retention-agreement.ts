@@ -2,6 +2,7 @@ import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import { type Millis, NO_UUID, type NodeId, type Uuid } from '../../base/units.ts'
 import { segmentLimitsOf } from '../../log/log-config.ts'
+import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { describeRetentionRequest, describeRetentionResponse } from '../../protocol/messages/describe-retention.ts'
@@ -9,16 +10,16 @@ import type { Draft, Message } from '../../protocol/schema.ts'
 import type { BrokerChannel } from '../channels/broker-channel.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
-import { agreedLimits, type Poll, type RetentionLimits, type Vote } from './agreed-limits.ts'
+import { agreedLimits, type CastVote, type Poll, type RetentionLimits, type Vote, withoutOutdatedVotes } from './agreed-limits.ts'
 import { describeDisagreement, describeWait } from './poll-text.ts'
 import { PeerVotes } from './peer-votes.ts'
 
 interface RetentionAgreementDeps {
   readonly ports: { readonly clock: Clock; readonly log: Log }
-  readonly view: Pick<MetadataView, 'image' | 'config' | 'isSuspended'>
+  readonly view: Pick<MetadataView, 'image' | 'config' | 'isSuspended' | 'appliedOffset' | 'configOffset'>
   readonly settings: Pick<TopicSettingsCache, 'of'>
   readonly channel: Pick<BrokerChannel, 'request' | 'close'>
-  /** The record that unfences a broker follows all settings that it has missed, so an unfenced broker with a session has the latest. */
+  /** The record that unfences a broker follows all settings that it has missed, so an unfenced broker with a session has recent ones. */
   isCurrent(): boolean
 }
 
@@ -40,8 +41,8 @@ export class RetentionAgreement {
   private readonly deps: RetentionAgreementDeps
   private readonly peers = new Map<NodeId, PeerVotes>()
   private readonly limiterOf = limiterPerKind(logIntervalMs)
-  private requestedRuns = 0
-  /** Since when all other brokers are fenced. */
+  private runsAlone = 0
+  /** Since when the brokers of all other hosts are fenced. */
   private lastBrokerSince: Millis | null = null
 
   constructor(deps: RetentionAgreementDeps) {
@@ -51,18 +52,19 @@ export class RetentionAgreement {
   /** The limits that the partition's replicas agree on now. Null if nothing may be deleted. */
   async limitsOf({ name, topicId, partition, directory }: RetainedPartition): Promise<RetentionLimits | null> {
     const { view } = this.deps
+    if (this.runsAlone > 0) return this.ownLimits(topicId)
     const replicas = view.image.partition(topicId, partition)?.replicas ?? []
     let votes = await this.peerVotes(topicId, replicas)
     // A sole replica needs a second opinion most. With a full disk it does without, because its lower limits may be deliberate.
     if (!directory.isFull && ![...votes.values()].some((it) => typeof it === 'object'))
-      votes = new Map([...votes, ...(await this.peerVotes(topicId, this.brokersOfOtherHosts(replicas)))])
+      votes = new Map([...votes, ...(await this.peerVotes(topicId, this.substitutes(replicas)))])
     const isr = view.image.partition(topicId, partition)?.isr ?? []
     return this.decide(name, topicId, { isr, votes, isDiskFull: directory.isFull })
   }
 
   /** The limits for data that outlives its topic. Null if nothing may be deleted. */
   async clusterLimits(): Promise<RetentionLimits | null> {
-    const others = this.brokersOfOtherHosts([])
+    const others = this.substitutes([])
     const isr = [this.deps.view.config.nodeId, ...others]
     return this.decide('deleted topics', NO_UUID, { isr, votes: await this.peerVotes(NO_UUID, others), isDiskFull: false })
   }
@@ -70,19 +72,19 @@ export class RetentionAgreement {
   /** DescribeRetention (20204): this broker's votes. */
   describe(request: Message<typeof describeRetentionRequest>): Draft<typeof describeRetentionResponse> {
     const topics = request.topics.flatMap(({ topicId }) => {
-      const vote = this.ownVote(topicId)
-      return typeof vote === 'object' ? [{ topicId, ...vote }] : []
+      const limits = this.ownLimits(topicId)
+      return limits === null ? [] : [{ topicId, ...limits }]
     })
-    return { errorCode: ErrorCode.NONE, now: Math.floor(this.deps.ports.clock.wall()), isCurrent: this.deps.isCurrent(), topics }
+    return { errorCode: ErrorCode.NONE, ...this.position(), topics }
   }
 
-  /** For a test cluster that skips time. A busy test may let the session lapse, which must not postpone the deletions. */
-  async assumingSession(work: () => Promise<void>): Promise<void> {
-    this.requestedRuns += 1
+  /** For a test cluster that skips time. Its brokers share one clock and one configuration, and a paused one must not postpone the deletions. */
+  async decidingAlone(work: () => Promise<void>): Promise<void> {
+    this.runsAlone += 1
     try {
       await work()
     } finally {
-      this.requestedRuns -= 1
+      this.runsAlone -= 1
     }
   }
 
@@ -90,14 +92,17 @@ export class RetentionAgreement {
     this.deps.channel.close()
   }
 
-  /** The brokers of one host share a clock and a configuration file, so each host has one vote. */
-  private brokersOfOtherHosts(except: readonly NodeId[]): readonly NodeId[] {
+  /** The brokers that vote in place of replicas. Those of one host share a clock and a configuration file, so each host has one vote. */
+  private substitutes(except: readonly NodeId[]): readonly NodeId[] {
+    const unfenced = this.brokersOfOtherHosts().filter((it) => !it.fenced && !except.includes(it.id))
+    const byHost = new Map(unfenced.map((it) => [hostOf(it), it.id]))
+    return [...byHost.values()].slice(0, otherHostsMax)
+  }
+
+  private brokersOfOtherHosts(): readonly BrokerImage[] {
     const { image, config } = this.deps.view
     const own = image.brokers.byId(config.nodeId)
-    const unfenced = [...image.brokers.all()].filter((it) => !it.fenced && !except.includes(it.id))
-    const byHost = new Map(unfenced.map((it) => [hostOf(it), it.id]))
-    if (own !== undefined) byHost.delete(hostOf(own))
-    return [...byHost.values()].slice(0, otherHostsMax)
+    return [...image.brokers.all()].filter((it) => own === undefined || hostOf(it) !== hostOf(own))
   }
 
   /** A fenced broker is probably down, and waiting for it would delay every round. */
@@ -108,20 +113,24 @@ export class RetentionAgreement {
   }
 
   private peerVote(brokerId: NodeId, topicId: Uuid): Promise<Vote> {
-    const peer =
-      this.peers.get(brokerId) ?? new PeerVotes(this.deps.channel, brokerId, () => this.requestedRuns === 0 && this.deps.isCurrent())
+    const peer = this.peers.get(brokerId) ?? new PeerVotes(this.deps.ports.clock, this.deps.channel, brokerId)
     this.peers.set(brokerId, peer)
     return peer.voteOn(topicId)
   }
 
-  private ownVote(topicId: Uuid): Vote {
-    const { view, settings, ports } = this.deps
+  private position(): Pick<CastVote, 'now' | 'metadataOffset' | 'configOffset'> {
+    const { view, ports } = this.deps
+    return { now: Math.floor(ports.clock.wall()), metadataOffset: view.appliedOffset, configOffset: view.configOffset }
+  }
+
+  private ownLimits(topicId: Uuid): CastVote | null {
+    const { view, settings } = this.deps
     // No topic has an empty name, so it gets the broker's defaults.
     const topic = topicId === NO_UUID ? '' : view.image.topics.byId(topicId)?.name
-    if (topic === undefined || view.isSuspended) return 'silent'
+    if (topic === undefined || view.isSuspended) return null
     const { log } = settings.of(topic)
     return {
-      now: Math.floor(ports.clock.wall()),
+      ...this.position(),
       ...segmentLimitsOf(log),
       minCompactionLagMs: log.cleanupCompact ? Math.max(0, log.minCompactionLagMs) : -1,
       deleteRetentionMs: Math.max(0, log.deleteRetentionMs),
@@ -135,14 +144,8 @@ export class RetentionAgreement {
   /** The own vote comes last, so it includes a setting that has changed during the requests. */
   private decide(subject: string, topicId: Uuid, facts: Pick<Poll, 'isr' | 'votes' | 'isDiskFull'>): RetentionLimits | null {
     const brokerId = this.deps.view.config.nodeId
-    const votes = new Map(facts.votes).set(brokerId, this.ownVote(topicId))
-    const poll = {
-      ...facts,
-      brokerId,
-      votes,
-      hasSession: this.requestedRuns > 0 || this.deps.isCurrent(),
-      awaitsOthers: this.awaitsOthers(),
-    }
+    const votes = new Map(facts.votes).set(brokerId, this.ownLimits(topicId) ?? 'silent')
+    const poll = withoutOutdatedVotes({ ...facts, brokerId, votes, hasSession: this.deps.isCurrent(), awaitsOthers: this.awaitsOthers() })
     const agreed = agreedLimits(poll)
     this.maybeLog(subject, poll, agreed === null)
     return agreed
@@ -150,10 +153,10 @@ export class RetentionAgreement {
 
   private awaitsOthers(): boolean {
     const { view, ports } = this.deps
-    const others = [...view.image.brokers.all()].filter((it) => it.id !== view.config.nodeId)
+    const others = this.brokersOfOtherHosts()
     const isLast = others.length > 0 && others.every((it) => it.fenced)
     this.lastBrokerSince = isLast ? (this.lastBrokerSince ?? ports.clock.mono()) : null
-    if (this.lastBrokerSince === null || this.requestedRuns > 0) return false
+    if (this.lastBrokerSince === null) return false
     return ports.clock.mono() - this.lastBrokerSince < checksBeforeAlone * view.config.logRetentionCheckIntervalMs
   }
 

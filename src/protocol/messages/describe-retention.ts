@@ -1,5 +1,5 @@
 // Odradek's own API by which the replicas of a partition agree on deletions. See decision 0196.
-import { bool, int16, int32, int64, message, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, structs, uuid } from '../schema.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 
@@ -13,8 +13,10 @@ export const describeRetentionResponse = message('DescribeRetentionResponse', 20
   errorCode: int16('0+'),
   /** The broker's wall clock. */
   now: int64('0+'),
-  /** The broker is unfenced and has a session with the controller, so it has the latest settings. */
-  isCurrent: bool('0+'),
+  /** The last metadata that the broker has applied. */
+  metadataOffset: int64('0+'),
+  /** That metadata has no change of a setting after this offset. */
+  configOffset: int64('0+'),
   /** Leaves out the topics that the broker does not know. A limit of -1 never deletes. */
   topics: structs('0+', {
     topicId: uuid('0+'),

@@ -36,7 +36,7 @@ export class FolderDeleter {
   async advance(deletion: RemoteDeletion): Promise<void> {
     const { ports, view, identity } = this.context
     const { topic, topicId: folderId, isStarted, since } = deletion
-    if (since < 0) return this.report(deletion, 'schedule')
+    if (since < 0) return this.schedule(deletion)
     const now = ports.clock.wall()
     const ageMs = now - since
     if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.startIfAgreed(deletion) : undefined
@@ -56,6 +56,12 @@ export class FolderDeleter {
     if (ageMs >= uploadMaxMs) await this.report(deletion, 'finish')
   }
 
+  /** A clock that is behind must not shorten the time in which the topic can be restored. */
+  private async schedule(deletion: RemoteDeletion): Promise<void> {
+    const agreed = await this.context.retention.clusterLimits()
+    if (agreed !== null) await this.report(deletion, 'schedule', Math.max(agreed.now, this.context.ports.clock.wall()))
+  }
+
   private async startIfAgreed(deletion: RemoteDeletion): Promise<void> {
     const agreed = await this.context.retention.clusterLimits()
     // Recovered metadata may lack the restore of the topic, until a broker returns its settings.
@@ -68,9 +74,13 @@ export class FolderDeleter {
     for (const id of this.nextPassAt.keys()) if (!pending.has(id)) this.nextPassAt.delete(id)
   }
 
-  async report({ topicId: folderId, ownerId }: RemoteDeletion, step: 'schedule' | 'start' | 'finish'): Promise<void> {
+  async report(
+    { topicId: folderId, ownerId }: RemoteDeletion,
+    step: 'schedule' | 'start' | 'finish',
+    now = this.context.ports.clock.wall(),
+  ): Promise<void> {
     const api = apis.updateRemoteDeletion
-    const request = { folderId, ownerId, step, timestamp: Math.floor(this.context.ports.clock.wall()) }
+    const request = { folderId, ownerId, step, timestamp: Math.floor(now) }
     const response = await this.controller.request(api, api.versionMax, request, {
       timeoutMs: controllerTimeoutMs,
       errorOf: (it) => it.errorCode,

@@ -71,7 +71,7 @@ function overrideIn({ choice, flushInterval }: Facts): string | null {
   return null
 }
 
-/** False once an operator has changed or deleted the value. */
+/** False while an operator has changed or deleted the value. */
 function hasStoredDefault(image: ClusterImage): boolean {
   return isCreatedDurable(image) && image.configs.clusterDefaults().get(flushKey) === '1'
 }

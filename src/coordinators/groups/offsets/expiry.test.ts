@@ -97,6 +97,18 @@ describe('offset expiry', () => {
     assert.deepEqual(expireAt(harnessWith(null), -1_000_000), [])
   })
 
+  test('further batches use the time that the replicas agreed on, and not the local clock', () => {
+    const harness = new OffsetsHarness({ recordBatchBytesMax: 2_000, offsetsRetentionMs: retentionMs })
+    const partitions = Array.from({ length: 20 }, (_, i) => i)
+    for (let i = 0; i < 5; i += 1) harness.commit(`g${i}`, 'orders', partitions, 5)
+    harness.wall += retentionMs
+    harness.commit('recent', 'orders', [0], 5)
+    harness.expire()
+    harness.wall += retentionMs
+    while (harness.wake()) assert.ok(harness.written.length > 0)
+    assert.deepEqual([...harness.state.groups.keys()], ['recent'])
+  })
+
   test('a cleanup that does not fit in one batch continues in further batches', () => {
     const harness = new OffsetsHarness({ recordBatchBytesMax: 2_000, offsetsRetentionMs: retentionMs })
     const partitions = Array.from({ length: 20 }, (_, i) => i)

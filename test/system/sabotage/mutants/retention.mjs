@@ -32,7 +32,7 @@ export const retentionMutants = [
     name: 'a sole replica asks no other broker',
     history: 'The ISR of two replicas has one member during each restart',
     rule: 'RET-1',
-    edits: [{ file: agreement, find: 'this.brokersOfOtherHosts(replicas)', replace: '[]' }],
+    edits: [{ file: agreement, find: 'this.substitutes(replicas)', replace: '[]' }],
     detectors: cluster,
   },
   {
@@ -54,6 +54,20 @@ export const retentionMutants = [
     history: 'Two brokers that are cut off together miss a raised retention',
     rule: 'RET-1',
     edits: [{ file: limits, find: 'poll.hasSession || poll.isDiskFull ?', replace: 'true ?' }],
+    detectors: cluster,
+  },
+  {
+    name: 'followers with late metadata outvote a raised retention',
+    history: 'A session does not show that a broker has the latest settings',
+    rule: 'RET-1',
+    edits: [{ file: limits, find: 'vote.metadataOffset < latestChange', replace: 'false' }],
+    detectors: cluster,
+  },
+  {
+    name: 'the brokers of one host confirm each other',
+    history: 'They share a clock and a configuration file',
+    rule: 'RET-1',
+    edits: [{ file: agreement, find: 'hostOf(it) !== hostOf(own)', replace: 'it !== own' }],
     detectors: cluster,
   },
   {
