@@ -182,6 +182,17 @@ export function isReassigning(partition: PartitionImage): boolean {
   return partition.addingReplicas.length > 0 || partition.removingReplicas.length > 0
 }
 
+/**
+ * The adding replicas that no controller regards as complete. They do not count towards the leader's effective minimum ISR (decision 0201).
+ * Controllers do count them, and below their minimum they list each replica that leaves the ISR as complete. A listed replica therefore
+ * counts, so that the leader commits nothing without it.
+ */
+export function copyingReplicas(partition: PartitionImage): readonly NodeId[] {
+  const { addingReplicas, lastKnownElr, lastIsr } = partition
+  if (addingReplicas.length === 0) return addingReplicas
+  return addingReplicas.filter((id) => !isInIsrOrElr(partition, id) && !lastKnownElr.includes(id) && !membersOf(lastIsr).includes(id))
+}
+
 /** The replicas after the ongoing reassignment, if any. */
 export function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly NodeId[] {
   return removingReplicas.length === 0 ? replicas : replicas.filter((id) => !removingReplicas.includes(id))

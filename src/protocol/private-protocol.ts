@@ -191,6 +191,11 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'Recently written partitions with an inactive broker in their ISR.',
   },
+  TransferReadiness: {
+    messages: ['BrokerHeartbeatRequest'],
+    sender: 'broker',
+    meaning: 'Whether the leaderships of the broker can move without losing records that were acknowledged with `acks=1`.',
+  },
   OnlyLoadedMembers: {
     messages: ['DescribeGroupsRequest'],
     sender: 'broker',

@@ -106,4 +106,5 @@ export const privateTags = {
   LossyEpoch: 23_803,
   FlushClaim: 23_804,
   Restarts: 23_810,
+  TransferReadiness: 23_830,
 } as const

@@ -60,6 +60,7 @@ const pinnedTags = {
   LossyEpoch: 23_803,
   FlushClaim: 23_804,
   Restarts: 23_810,
+  TransferReadiness: 23_830,
   BrowserAddress: 23_721,
   TokenClaims: 23_722,
   LastBackups: 23_800,

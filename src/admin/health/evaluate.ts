@@ -66,7 +66,7 @@ export function evaluateHealth(state: HealthState): Health {
     ...linkProblems(brokers),
     ...certificates.filter((it) => it.kind === 'certificate-expired'),
     ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
-    ...byCause(state, 'under-min-isr', underMinIsr, missingForMinIsr, 'under min ISR, so writes with acks=all fail'),
+    ...byCause(state, 'under-min-isr', underMinIsr, outOfSync, 'under min ISR, so writes with acks=all fail'),
     ...byCause(
       state,
       'under-replicated',
@@ -151,20 +151,15 @@ export function partitionList(names: readonly string[]): string {
   return `${names.length} ${names.length === 1 ? 'partition' : 'partitions'} (${abbreviated(names)})`
 }
 
-/** Like Kafka's leaders, this caps the setting at the number of replicas, including those that a reassignment is adding. */
-export function minIsrOf(state: HealthState, { topic, replicas }: PartitionState): number {
-  return Math.min(state.minIsr.get(topic) ?? 1, replicas.length)
+/** Like the leader, this caps the setting at the number of replicas, without those that a reassignment is still copying. */
+export function minIsrOf(state: HealthState, { topic, replicas, isr, adding }: PartitionState): number {
+  const copying = adding.filter((id) => !isr.includes(id))
+  return Math.min(state.minIsr.get(topic) ?? 1, replicas.length - copying.length)
 }
 
 /** A replica that a reassignment is still copying is not missing. */
 export function outOfSync({ replicas, isr, adding }: PartitionState): readonly NodeId[] {
   return replicas.filter((id) => !isr.includes(id) && !adding.includes(id))
-}
-
-/** A partition with fewer replicas than `min.insync.replicas` also needs those that a reassignment is still copying. */
-function missingForMinIsr(partition: PartitionState): readonly NodeId[] {
-  const missing = outOfSync(partition)
-  return missing.length > 0 ? missing : partition.adding.filter((id) => !partition.isr.includes(id))
 }
 
 function problem(kind: ProblemKind, nodes: readonly NodeId[], message: string, partitions: readonly string[] = []): Problem {

@@ -53,8 +53,9 @@ export function requireBroker({ brokers }: ClusterState, id: NodeId): void {
 }
 
 /**
- * The moves during which writes with acks=all fail. A leader caps `min.insync.replicas` at the number of replicas, and a new replica raises
- * that cap before it is in sync (Kafka's Partition.effectiveMinIsr). Empty if the user may not describe the topics' configs.
+ * The moves during which a leader that runs Kafka or Odradek up to 0.7.0 refuses acks=all. It caps `min.insync.replicas` at the number of
+ * replicas, and a new replica raises that cap before it is in sync (Partition.effectiveMinIsr). Empty if the user may not describe the
+ * topics' configs.
  */
 export async function movesUnderMinIsr(client: AdminClient, moves: readonly Move[]): Promise<Move[]> {
   const copying = moves.filter((it) => added(it.from, it.to).length > 0)

@@ -13,6 +13,7 @@ interface Scenario {
   /** Of brokers 2, 3 and so on. Broker 1 is the leader. */
   readonly followers: Behaviour[]
   readonly isr?: readonly NodeId[]
+  readonly adding?: readonly NodeId[]
   readonly minIsr?: number
   readonly hasLease?: boolean
   readonly allowsUnclean?: boolean
@@ -46,7 +47,13 @@ function setUp(scenario: Scenario) {
     isFenced: (id) => fenced.includes(id),
   })
   const progress = followers.map((_, at) => ({ brokerId: at + 2, inMaximalIsr: isr.includes(at + 2) }))
-  const partition = { topic: 't', partition: 0, isLeader: true, replica: { leaderEpoch: 4, isr, followers: progress } }
+  const partition = {
+    topic: 't',
+    partition: 0,
+    isLeader: true,
+    addingReplicas: scenario.adding ?? [],
+    replica: { leaderEpoch: 4, isr, followers: progress },
+  }
   const results: Confirmation[] = []
   return { clock, confirmer, partition, requests, results, confirm: () => confirmer.confirm(partition, (it) => results.push(it)) }
 }
@@ -55,6 +62,7 @@ const scenarios: readonly (readonly [string, Scenario, Confirmation | 'waiting']
   ['a single replica', { followers: [], hasLease: false }, 'confirmed'],
   ['too few followers are left for a successor', { followers: [agrees, 'silent'] }, 'confirmed'],
   ['a silent follower could commit alone', { followers: [agrees, 'silent'], minIsr: 1 }, 'waiting'],
+  ['the only original replica could commit alone', { followers: [agrees, 'silent'], adding: [1, 2] }, 'waiting'],
   ['no follower has agreed', { followers: ['silent', 'silent'], minIsr: 3 }, 'waiting'],
   ['a follower leads the next epoch', { followers: ['NONE', 'silent'] }, 'deposed'],
   ['a follower is several epochs ahead', { followers: ['FENCED_LEADER_EPOCH', 'silent'] }, 'deposed'],

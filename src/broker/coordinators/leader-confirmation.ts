@@ -15,6 +15,7 @@ export interface LeaderReplica {
   readonly topic: string
   readonly partition: number
   readonly isLeader: boolean
+  readonly addingReplicas: readonly NodeId[]
   readonly replica: {
     readonly leaderEpoch: Epoch
     readonly isr: readonly NodeId[]
@@ -118,8 +119,9 @@ export class LeaderConfirmer {
     const hasLease = deps.clock.mono() < deps.leaseUntil()
     const { minInsyncReplicas, uncleanLeaderElectionEnable } = deps.configOf(partition.topic)
     const minIsr = Math.min(minInsyncReplicas, followers.length + 1)
-    // A successor commits only with `minIsr` replicas. Without the lease, the known replicas and minimum may be long outdated.
-    if (hasLease && missing.length < minIsr && missing.length < followers.length) return 'confirmed'
+    // A successor commits only with this many replicas. Without the lease, the known replicas and minimum may be long outdated.
+    const committingMin = Math.min(minIsr, followers.length + 1 - partition.addingReplicas.length)
+    if (hasLease && missing.length < committingMin && missing.length < followers.length) return 'confirmed'
     const isBelowMinimum = isr.length < minIsr
     const voteFrom = (it: { readonly brokerId: NodeId }): Vote => votes.get(it.brokerId) ?? 'pending'
     const awaiting = (awaited: typeof missing) => (awaited.length === 0 ? 'confirmed' : awaited.map((it) => it.brokerId))

@@ -2,6 +2,7 @@ import type { TimeSlices } from '../../base/time-slices.ts'
 import { logFamilies } from '../../base/metrics/families/logs.ts'
 import { replicaFamilies as families } from '../../base/metrics/families/replicas.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
+import { copyingReplicas } from '../../metadata/partition-image.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
@@ -77,7 +78,7 @@ function leaderStateOf({ view, settings }: Context, hosted: HostedPartition): Le
   const isr = hosted.replica.isr.length
   // As in Kafka, a replica that a reassignment is still filling does not make the partition under-replicated.
   const replicationFactor = replicas.length - addingReplicas.length
-  const minIsr = Math.min(settings.of(hosted.topic).topic.minInsyncReplicas, replicas.length)
+  const minIsr = Math.min(settings.of(hosted.topic).topic.minInsyncReplicas, replicas.length - copyingReplicas(state).length)
   return {
     isr,
     replicationFactor,

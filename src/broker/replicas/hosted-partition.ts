@@ -525,10 +525,22 @@ export class HostedPartition implements Sleeper {
 
   /** Calls `done` when the whole ISR has replicated `lastOffset`, or with an error by `deadline`. */
   awaitCommit(lastOffset: Offset, deadline: Millis, done: ProduceDone): void {
+    this.step({ type: 'produce', ticket: this.ticketFor(done), lastOffset, deadline })
+  }
+
+  /** Calls `done` when `lastOffset` may be acknowledged with acks=1: after the leader's fsync, if one is due, and as `LeaderAcks` allows. */
+  awaitLeaderAck(lastOffset: Offset, done: ProduceDone): void {
+    this.groupCommit.await(lastOffset + 1, (isDurable) => {
+      if (isDurable) this.step({ type: 'acknowledge', ticket: this.ticketFor(done), lastOffset })
+      else done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    })
+  }
+
+  private ticketFor(done: ProduceDone): number {
     const ticket = this.nextTicket
     this.nextTicket += 1
     this.produces.set(ticket, done)
-    this.step({ type: 'produce', ticket, lastOffset, deadline })
+    return ticket
   }
 
   /** Fails every `awaitCommit` now, as its deadline would. The records stay in the log, and may still be committed. */

@@ -11,7 +11,14 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { membersOf } from '../../metadata/last-isr.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
-import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage, RECOVERING } from '../../metadata/partition-image.ts'
+import {
+  copyingReplicas,
+  DIRECTORY_LOST,
+  directoryOf,
+  isInIsrOrElr,
+  type PartitionImage,
+  RECOVERING,
+} from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replication/partition-replica.ts'
 import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
@@ -353,6 +360,7 @@ export class HostedPartitions {
       leaderRecoveryState: state.leaderRecoveryState as LeaderRecoveryState,
       addingReplicas: state.addingReplicas,
       removingReplicas: state.removingReplicas,
+      copyingReplicas: copyingReplicas(state),
       minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
       logEndOffset: hosted.log.logEndOffset,
       durableOffset: hosted.durableOffset,

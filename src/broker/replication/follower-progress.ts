@@ -1,7 +1,7 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 
 /**
- * A follower outside the ISR must reach its goal within this time to count as caught up. The high watermark then waits for it, so acks=all
+ * A follower outside the ISR must reach its goal within this time to count as caught up. The replicated offset then waits for it, so acks=all
  * would otherwise stall for as long as a throttled follower needs for the rest.
  */
 const joiningLagMsMax: Millis = 100
@@ -74,13 +74,18 @@ export class FollowerProgress {
   }
 
   /**
-   * A follower that joins the ISR gets a full lag period, as at the start of an epoch. Joining needs only the high watermark, so without
-   * that period it would be removed again immediately, over and over.
+   * A follower that joins the ISR gets a full lag period, as at the start of an epoch. Joining needs only the replicated offset, so
+   * without that period it would be removed again immediately, over and over.
    */
   isrCommitted(now: Millis, inIsr: boolean): void {
     if (inIsr && !this.inIsr) this.caughtUpAt(now)
     this.inIsr = inIsr
     this.inMaximalIsr = inIsr
+  }
+
+  /** The follower may join the ISR, but its proposal has to wait. It must not fall behind the replicated offset meanwhile. */
+  qualified(): void {
+    this.caughtUpAt(this.lastFetchTime)
   }
 
   /** Discards the follower's progress until its next fetch. */

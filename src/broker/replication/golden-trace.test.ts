@@ -195,7 +195,7 @@ test('Golden trace of an ISR below min.insync.replicas, which commits nothing', 
   trace.produce('both followers are disconnected; produce to 1', 1)
   trace.step('both have lagged for replica.lag.time.max.ms', 1_200)
   trace.produce('produce to 1', 1)
-  trace.step('2 reconnects, and may join at once, because it has every committed record', 600, () => trace.disconnected.delete(2))
+  trace.step('2 reconnects, and joins only with the uncommitted record', 600, () => trace.disconnected.delete(2))
   trace.assertText(`
 > both followers are disconnected; produce to 1
   1 appends offset 0: [e0]
@@ -204,9 +204,9 @@ test('Golden trace of an ISR below min.insync.replicas, which commits nothing', 
   1 has ISR [1]
 > produce to 1
   1 rejects the record: NOT_ENOUGH_REPLICAS
-> 2 reconnects, and may join at once, because it has every committed record
-  1 proposes ISR [1 2]
+> 2 reconnects, and joins only with the uncommitted record
   2 appends offset 0: [e0]
+  1 proposes ISR [1 2]
   1 has ISR [1 2]
   1 has high watermark 1
   1 acknowledges offset 0

@@ -8,8 +8,8 @@ function leader(changes: Partial<LeaderState> = {}, outsideOffset = 4): LeaderSt
   const followers = [new FollowerProgress(2, true, 0), new FollowerProgress(3, false, 0)]
   followers[0]?.fetched(0, 8, 1, 10)
   followers[1]?.fetched(0, outsideOffset, 1, 10)
-  const offsets = { epochStartOffset: 2, highWatermark: 8, durableOffset: 9, logEndOffset: 10 }
-  return { isr: [1, 2], followers, minInsyncReplicas: 2, ...offsets, ...changes }
+  const offsets = { epochStartOffset: 2, highWatermark: 8, replicatedOffset: 8, durableOffset: 9, logEndOffset: 10 }
+  return { isr: [1, 2], followers, minInsyncReplicas: 2, copyingReplicas: [], ...offsets, ...changes }
 }
 
 test('a high watermark must be durable on the leader, and held by enough replicas and by every possible ISR member', () => {
@@ -23,6 +23,8 @@ test('a high watermark must be durable on the leader, and held by enough replica
 
 test('an acknowledgement needs the high watermark and the minimum ISR', () => {
   assertAcknowledged(leader(), 8)
+  assertAcknowledged(leader({ minInsyncReplicas: 3, copyingReplicas: [3] }), 8)
+  assert.throws(() => assertAcknowledged(leader({ isr: [1], copyingReplicas: [3] }), 8), /min\.insync\.replicas/)
   assert.throws(() => assertAcknowledged(leader(), 9), /above the high watermark/)
   assert.throws(() => assertAcknowledged(leader({ isr: [1] }), 8), /min\.insync\.replicas/)
 })
@@ -34,6 +36,7 @@ test('a proposal keeps the leader and complete replicas, and adds only replicas 
   assert.throws(() => assertProposed(leader(), [1, 2, 4]), /not a replica/)
   assert.throws(() => assertProposed(leader({ logEndOffset: 8 }), [1]), /complete replica/)
   assert.throws(() => assertProposed(leader(), [1, 2, 3]), /lacks committed records/)
+  assert.throws(() => assertProposed(leader({ replicatedOffset: 9 }, 8), [1, 2, 3]), /records of the whole ISR/)
   assert.throws(() => assertProposed(leader({ epochStartOffset: 9 }, 8), [1, 2, 3]), /leader epoch/)
 })
 

@@ -9,10 +9,17 @@ export interface LeaderState {
   readonly isr: readonly NodeId[]
   readonly followers: readonly Readonly<FollowerProgress>[]
   readonly minInsyncReplicas: number
+  readonly copyingReplicas: readonly NodeId[]
   readonly epochStartOffset: Offset
   readonly logEndOffset: Offset
   readonly durableOffset: Offset
   readonly highWatermark: Offset
+  readonly replicatedOffset: Offset
+}
+
+/** A smaller ISR suffices only if it lacks no replica that a controller could regard as complete. */
+function hasMinIsr({ isr, followers, minInsyncReplicas, copyingReplicas }: LeaderState): boolean {
+  return isr.length >= minInsyncReplicas || followers.every(({ brokerId }) => isr.includes(brokerId) || copyingReplicas.includes(brokerId))
 }
 
 /** Checks a high watermark that has just advanced (REP-2, REP-6). `proposed` is the ISR of the pending AlterPartition request. */
@@ -20,7 +27,7 @@ export function assertCommitted(leader: LeaderState, proposed: readonly NodeId[]
   const { isr, followers, highWatermark } = leader
   assert(highWatermark <= leader.durableOffset, "the high watermark passed the leader's durable offset")
   assert(leader.durableOffset <= leader.logEndOffset, 'the durable offset is beyond the end of the log')
-  assert(isr.length >= leader.minInsyncReplicas || isr.length > followers.length, 'the high watermark advanced below min.insync.replicas')
+  assert(hasMinIsr(leader), 'the high watermark advanced below min.insync.replicas')
   for (const { brokerId, logEndOffset } of followers) {
     if (logEndOffset >= highWatermark) continue
     assert(!isr.includes(brokerId), 'the high watermark passed a member of the ISR')
@@ -29,9 +36,9 @@ export function assertCommitted(leader: LeaderState, proposed: readonly NodeId[]
 }
 
 /** Checks a successful acks=all response for records that end before `requiredOffset` (REP-1, REP-10). */
-export function assertAcknowledged({ isr, followers, minInsyncReplicas, highWatermark }: LeaderState, requiredOffset: Offset): void {
-  assert(requiredOffset <= highWatermark, 'records above the high watermark were acknowledged')
-  assert(isr.length >= minInsyncReplicas || isr.length > followers.length, 'records were acknowledged below min.insync.replicas')
+export function assertAcknowledged(leader: LeaderState, requiredOffset: Offset): void {
+  assert(requiredOffset <= leader.highWatermark, 'records above the high watermark were acknowledged')
+  assert(hasMinIsr(leader), 'records were acknowledged below min.insync.replicas')
 }
 
 /** Checks a new ISR proposal (REP-8). A resent one is not checked, because its followers may have fetched again since. */
@@ -45,6 +52,7 @@ export function assertProposed(leader: LeaderState, proposed: readonly NodeId[])
       assert(proposed.includes(brokerId) || logEndOffset < leader.logEndOffset, 'the leader proposed to remove a complete replica')
     } else if (proposed.includes(brokerId)) {
       assert(logEndOffset >= leader.highWatermark, 'the leader proposed a replica that lacks committed records')
+      assert(logEndOffset >= leader.replicatedOffset, 'the leader proposed a replica that lacks records of the whole ISR')
       assert(logEndOffset >= leader.epochStartOffset, 'the leader proposed a replica that has not reached this leader epoch')
     }
   }

@@ -5,6 +5,7 @@ import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EffectList } from './effect-list.ts'
 import { FollowerProgress } from './follower-progress.ts'
+import { LeaderAcks } from './leader-acks.ts'
 import { assertAcknowledged, assertCommitted, assertMembership, assertProposed } from './leader-invariants.ts'
 import { ParkedProduces } from './parked-produces.ts'
 import type {
@@ -64,6 +65,14 @@ function actionForError(error: ErrorCode): ErrorAction {
   }
 }
 
+/** Whether an ISR member could replace the leader at once: a reassignment has only the leader left to remove, or prefers that member. */
+function needsConfirmation(before: PartitionAssignment, after: PartitionAssignment): boolean {
+  const { leader, isr, replicas, addingReplicas, removingReplicas } = after
+  if (removingReplicas.includes(leader) && addingReplicas.every((id) => isr.includes(id))) return true
+  const preferred = replicas[0] ?? leader
+  return preferred !== leader && preferred !== before.replicas[0] && isr.includes(preferred)
+}
+
 /**
  * The state of a partition's leader in one leader epoch (kafka.cluster.Partition).
  *
@@ -71,9 +80,11 @@ function actionForError(error: ErrorCode): ErrorAction {
  * 1. The high watermark never decreases. It is at most the log end offset of every follower in the maximal ISR, as reported by a fetch in
  *    this epoch, and at most the leader's durable offset. Leader and followers count only records that are as durable as the topic
  *    requires.
- * 2. It advances only while the committed ISR has at least min(`min.insync.replicas`, number of replicas) members (KIP-966).
+ * 2. It advances only while the committed ISR has at least `effectiveMinIsr` members (KIP-966).
  * 3. The maximal ISR is the union of the committed ISR and the pending proposal, so a shrink takes effect only once it is committed.
  * 4. At most one proposal is pending. Only its response, or metadata with a higher partition epoch, resolves it.
+ * 5. A follower joins the ISR only with the records that all members have, also while the high watermark stands still. If the leader
+ *    expects a transfer, that includes every record that it has acknowledged with acks=1 (`LeaderAcks`).
  *
  * ISR transitions:
  *   committed --propose--> pending --response NONE, or newer metadata--> committed
@@ -90,14 +101,21 @@ export class Leadership {
   durableOffset: Offset
   logStartOffset: Offset
   highWatermark: Offset
+  /** Every member of the maximal ISR has the records below it. Unlike the high watermark, it also advances below the minimum ISR. */
+  replicatedOffset: Offset
   lowWatermark: Offset = -1
   minInsyncReplicas: number
+  copyingReplicas: readonly NodeId[]
   followers: readonly FollowerProgress[]
   private readonly topicId: Uuid
   private readonly host: LeadershipHost
   private readonly options: PartitionReplicaOptions
   private readonly effects: EffectList<PartitionEffect>
   private readonly parked: ParkedProduces
+  private readonly acks: LeaderAcks
+  private assignment: PartitionAssignment
+  /** The controller may wait for an AlterPartition request, even without a change, before it transfers the leadership. */
+  private mustConfirmTransfer: boolean
   private proposal: Proposal | null = null
   /** After a rejection, no ISR change is proposed before this time. NEVER if there was no rejection. */
   private backOffUntil: Millis = NEVER
@@ -119,14 +137,20 @@ export class Leadership {
     this.durableOffset = assignment.durableOffset ?? assignment.logEndOffset
     this.logStartOffset = assignment.logStartOffset
     this.highWatermark = highWatermark
+    this.replicatedOffset = highWatermark
     this.minInsyncReplicas = assignment.minInsyncReplicas
+    this.copyingReplicas = assignment.copyingReplicas ?? []
+    this.assignment = assignment
+    this.mustConfirmTransfer = needsConfirmation(previous?.assignment ?? assignment, assignment)
     this.topicId = assignment.topicId
     this.host = host
     this.options = host.options
     this.effects = host.effects
     this.parked = previous?.parked ?? new ParkedProduces()
+    this.acks = previous?.acks ?? new LeaderAcks(this.effects)
     this.followers = this.followersOf(now, assignment, [])
     this.effects.push({ type: 'becameLeader', epoch: this.epoch, epochStartOffset: this.epochStartOffset })
+    if (this.mustConfirmTransfer) this.proposeExpansion(now)
     this.advance(now)
     this.updateLowWatermark()
   }
@@ -136,8 +160,35 @@ export class Leadership {
     return proposed.length === 0 ? this.isr : [...this.isr, ...proposed]
   }
 
+  /** Kafka also counts the replicas that a reassignment is still copying, and so refuses writes during the move of a sole replica. */
   get effectiveMinIsr(): number {
-    return Math.min(this.minInsyncReplicas, this.followers.length + 1)
+    return Math.min(this.minInsyncReplicas, this.followers.length + 1 - this.copyingReplicas.length)
+  }
+
+  /** Every ISR member has the records that were acknowledged with acks=1, so any of them could lead without a loss. */
+  get isReadyForTransfer(): boolean {
+    return this.acks.acknowledgedOffset <= this.replicatedOffset
+  }
+
+  /**
+   * The most records acknowledged with acks=1 that a successor could lack if this leader stopped now. Below the minimum ISR, that may be an
+   * eligible leader replica. `running` considers only followers that can still fetch them.
+   */
+  recordsAtRisk(successors: 'running' | 'all'): number {
+    const isBelowMinimum = this.isr.length < this.effectiveMinIsr
+    const mayLead = (follower: FollowerProgress): boolean =>
+      follower.inMaximalIsr || (isBelowMinimum && (successors === 'all' || this.options.brokers.isEligibleForIsr(follower.brokerId, -1)))
+    const ends = this.followers.filter(mayLead).map((follower) => Math.max(follower.logEndOffset, this.highWatermark))
+    return Math.max(0, this.acks.acknowledgedOffset - Math.min(...ends))
+  }
+
+  /** Whether planned work may elect another leader soon: a reassignment, a drain, a controlled shutdown or a preferred election. */
+  private expectsTransfer(now: Millis): boolean {
+    const { brokerId, brokers } = this.options
+    const { replicas, removingReplicas } = this.assignment
+    if (removingReplicas.includes(brokerId) || brokers.isLeaving()) return true
+    const preferred = this.follower(replicas[0] ?? brokerId)
+    return preferred !== undefined && (preferred.inMaximalIsr || this.isAboutToJoin(now, preferred))
   }
 
   follower(brokerId: NodeId): FollowerProgress | undefined {
@@ -151,6 +202,9 @@ export class Leadership {
     assert(assignment.partitionEpoch > this.partitionEpoch, 'the assignment is not newer than the ISR')
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
+    this.copyingReplicas = assignment.copyingReplicas ?? []
+    this.mustConfirmTransfer ||= needsConfirmation(this.assignment, assignment)
+    this.assignment = assignment
     this.backOffUntil = NEVER
     for (const follower of this.followers) if (this.hasLeft(follower, assignment)) follower.left()
     this.followers = this.followersOf(now, assignment, this.followers)
@@ -164,7 +218,7 @@ export class Leadership {
   }
 
   /**
-   * Whether the follower removed itself from the ISR (because its disk is full): this leader did not propose the removal, and the broker is
+   * Whether the follower removed itself from the ISR (because its disk is full or has stalled): this leader did not propose the removal, and the broker is
    * active. The follower has stopped fetching, so its earlier fetches must not bring it back. After a metadata snapshot this cannot be
    * concluded, because the broker may have been fenced and unfenced, and still be fetching. A Kafka follower never removes itself, and
    * never repeats the position of an idle partition, so its progress is always kept.
@@ -216,6 +270,18 @@ export class Leadership {
     else this.parked.park(ticket, lastOffset + 1, deadline)
   }
 
+  /** Handles an acks=1 request whose records are durable on the leader. It has no timeout, as in Kafka. */
+  acknowledge(now: Millis, ticket: Ticket, lastOffset: Offset): void {
+    const mustWait = lastOffset >= this.replicatedOffset && this.expectsTransfer(now) && !this.hasFailedMember(now)
+    if (mustWait) this.acks.delay(ticket, lastOffset + 1, now + this.options.replicaLagTimeMaxMs)
+    else this.acks.acknowledge(ticket, lastOffset + 1)
+  }
+
+  /** Without a controller such a member stays in the ISR, and must not stop writes with acks=1. */
+  private hasFailedMember(now: Millis): boolean {
+    return this.followers.some((follower) => follower.inMaximalIsr && !follower.isCaughtUp(now, this.logEndOffset, this.lagMsMax(follower)))
+  }
+
   followerFetched(now: Millis, replica: NodeId, brokerEpoch: number, fetchOffset: Offset, logStartOffset: Offset): void {
     const follower = this.follower(replica)
     if (follower === undefined || fetchOffset > this.logEndOffset || this.isStale(follower, brokerEpoch)) return
@@ -241,11 +307,13 @@ export class Leadership {
   }
 
   wakeAt(): Millis {
-    return Math.min(this.parked.nextDeadline, this.heldBackUntil, this.proposal === null ? this.nextProposalAt() : this.proposal.resendAt)
+    const proposalAt = this.proposal === null ? this.nextProposalAt() : this.proposal.resendAt
+    return Math.min(this.parked.nextDeadline, this.acks.nextDeadline, this.heldBackUntil, proposalAt)
   }
 
   wake(now: Millis): void {
     this.parked.expire(now, (ticket) => this.produceDone(ticket, ErrorCode.REQUEST_TIMED_OUT))
+    this.acks.wake(now)
     if (this.proposal !== null) this.maybeResend(now, this.proposal)
     else if (now >= this.nextProposalAt()) this.proposeAnything(now)
     if (now >= this.heldBackUntil) this.advance(now)
@@ -254,6 +322,7 @@ export class Leadership {
   /** Ends this leadership, and fails all parked produce requests. */
   resign(error: ErrorCode): void {
     this.parked.drain((ticket) => this.produceDone(ticket, error))
+    this.acks.failAll(error)
     assert(this.parked.size === 0, 'a produce outlived its leader')
     this.effects.push({ type: 'lostLeadership', error })
   }
@@ -281,36 +350,48 @@ export class Leadership {
     this.effects.push({ type: 'produceDone', ticket, error })
   }
 
-  /** Advances the high watermark as far as possible, and completes the produce requests that it covers. */
+  /** Advances the replicated offset and the high watermark as far as possible, and completes the produce requests that they cover. */
   private advance(now: Millis): void {
     this.heldBackUntil = NEVER
-    if (this.isr.length < this.effectiveMinIsr) return
-    const reached = this.committedUpTo(now)
-    if (reached <= this.highWatermark) return
+    const reached = this.replicatedUpTo(now)
+    if (reached > this.replicatedOffset) this.advanceReplicatedOffset(now, reached)
+    if (reached > this.highWatermark && this.isr.length >= this.effectiveMinIsr) this.advanceHighWatermark(reached)
+  }
+
+  private advanceReplicatedOffset(now: Millis, reached: Offset): void {
+    const wasReady = this.isReadyForTransfer
+    this.replicatedOffset = reached
+    this.acks.onReplicated(reached)
+    if (!wasReady && this.isReadyForTransfer) this.proposeExpansion(now)
+  }
+
+  private advanceHighWatermark(reached: Offset): void {
     this.highWatermark = reached
     assertCommitted(this, this.proposal?.isr)
     this.effects.push({ type: 'highWatermark', offset: reached })
     if (this.parked.size > 0) this.parked.reach(reached, (ticket, requiredOffset) => this.produceCommitted(ticket, requiredOffset))
   }
 
-  private committedUpTo(now: Millis): Offset {
+  private replicatedUpTo(now: Millis): Offset {
     let least = this.durableOffset
     for (const follower of this.followers) {
-      if (follower.logEndOffset < least && (follower.inMaximalIsr || this.isAboutToJoin(now, follower))) least = follower.logEndOffset
+      if (follower.logEndOffset < least && (follower.inMaximalIsr || this.waitsForJoin(now, follower))) least = follower.logEndOffset
     }
     return least
   }
 
   /**
-   * The high watermark waits for an eligible follower that was caught up recently. Otherwise it could stay ahead forever, and the follower
+   * The replicated offset waits for an eligible follower that was caught up recently. Otherwise it could stay ahead forever, and the follower
    * could never join.
    */
-  private isAboutToJoin(now: Millis, follower: FollowerProgress): boolean {
-    if (follower.logEndOffset < 0) return false
-    const until = follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs
-    if (now >= until || !this.isAdmitted(follower)) return false
-    this.heldBackUntil = Math.min(this.heldBackUntil, until)
+  private waitsForJoin(now: Millis, follower: FollowerProgress): boolean {
+    if (!this.isAboutToJoin(now, follower)) return false
+    this.heldBackUntil = Math.min(this.heldBackUntil, follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs)
     return true
+  }
+
+  private isAboutToJoin(now: Millis, follower: FollowerProgress): boolean {
+    return follower.logEndOffset >= 0 && now < follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs && this.isAdmitted(follower)
   }
 
   private isEligible(follower: FollowerProgress): boolean {
@@ -365,17 +446,24 @@ export class Leadership {
   }
 
   /**
-   * Proposes followers that have fetched, in this epoch, at or beyond both the high watermark and the epoch's start offset. The broker must
-   * be registered, unfenced and not shutting down. It must also still be fetching, or it would flap in and out of the ISR.
+   * Proposes followers that have fetched, in this epoch, at or beyond both the replicated offset and the epoch's start offset. The broker
+   * must be registered, unfenced and not shutting down. It must also still be fetching, or it would flap in and out of the ISR.
+   *
+   * The proposal can complete a reassignment or let the preferred replica be elected, so it waits until the leader is ready for that.
    */
   private proposeExpansion(now: Millis): void {
     if (this.proposal !== null || this.backOffUntil !== NEVER) return
     const joining = this.followers.filter((follower) => !follower.inIsr && this.mayJoin(now, follower))
-    if (joining.length > 0) this.propose([...this.isr, ...joining.map((follower) => follower.brokerId)])
+    if (joining.length === 0 && !this.mustConfirmTransfer) return
+    if (!this.isReadyForTransfer) {
+      for (const follower of joining) follower.qualified()
+      if (this.expectsTransfer(now)) return
+    }
+    this.propose([...this.isr, ...joining.map((follower) => follower.brokerId)])
   }
 
   private mayJoin(now: Millis, follower: FollowerProgress): boolean {
-    if (follower.logEndOffset < this.highWatermark || follower.logEndOffset < this.epochStartOffset) return false
+    if (follower.logEndOffset < this.replicatedOffset || follower.logEndOffset < this.epochStartOffset) return false
     return follower.isFetching(now, this.logEndOffset, this.options.replicaLagTimeMaxMs) && this.isAdmitted(follower)
   }
 
@@ -406,8 +494,10 @@ export class Leadership {
     if (response.leaderEpoch !== this.epoch || response.partitionEpoch < this.partitionEpoch) return
     // The response has overtaken a raise of the minimum. Under the old one, this ISR could commit records that the eligible replicas lack.
     // The proposal stays pending until the metadata brings both changes in order.
-    if (response.minIsr !== undefined && response.minIsr > this.minInsyncReplicas) return
+    const isChange = response.partitionEpoch > this.partitionEpoch
+    if (isChange && response.minIsr !== undefined && response.minIsr > this.minInsyncReplicas) return
     this.partitionEpoch = response.partitionEpoch
+    this.mustConfirmTransfer = false
     this.commitIsr(now, response.isr)
   }
 
@@ -435,6 +525,7 @@ export class Leadership {
     const changed = isr.length !== this.isr.length || isr.some((id) => !this.isr.includes(id))
     this.proposal = null
     this.isr = isr
+    this.copyingReplicas = this.copyingReplicas.filter((id) => !isr.includes(id))
     for (const follower of this.followers) follower.isrCommitted(now, isr.includes(follower.brokerId))
     assertMembership(this, undefined)
     if (changed) this.effects.push({ type: 'isrChanged', isr, partitionEpoch: this.partitionEpoch })

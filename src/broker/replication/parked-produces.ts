@@ -10,7 +10,7 @@ interface Parked {
 }
 
 /**
- * Produce requests with acks=all that wait for the high watermark, ordered by required offset (Kafka's produce purgatory). A request almost
+ * Produce requests that wait for the followers, ordered by required offset (Kafka's produce purgatory). A request almost
  * always goes to the end. Only an idempotent producer's retry of a waiting request is inserted earlier.
  */
 export class ParkedProduces {
@@ -47,13 +47,13 @@ export class ParkedProduces {
   }
 
   /** Completes the requests whose deadline has passed. */
-  expire(now: Millis, done: (ticket: Ticket) => void): void {
+  expire(now: Millis, done: (ticket: Ticket, requiredOffset: Offset) => void): void {
     if (now < this.noDeadlineBefore) return
     const waiting = this.queue.slice(this.head)
     this.queue = waiting.filter((parked) => parked.deadline > now)
     this.head = 0
     this.noDeadlineBefore = this.queue.reduce((least, parked) => Math.min(least, parked.deadline), NEVER)
-    for (const parked of waiting) if (parked.deadline <= now) done(parked.ticket)
+    for (const parked of waiting) if (parked.deadline <= now) done(parked.ticket, parked.requiredOffset)
   }
 
   /** Completes all requests. */

@@ -31,6 +31,7 @@ class Fixture {
   readonly brokerEpochs = new Map<number, number>()
   readonly replica: PartitionReplica
   readonly kafkaBrokers = new Set<number>()
+  isLeaving = false
 
   constructor(changes: Partial<PartitionAssignment> = {}, openingMs = 0) {
     const brokers = {
@@ -38,6 +39,7 @@ class Fixture {
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
       isExcluded: () => false,
+      isLeaving: () => this.isLeaving,
       isKafka: (id: number) => this.kafkaBrokers.has(id),
     }
     this.replica = new PartitionReplica({ brokerId: 1, brokers, replicaLagTimeMaxMs: lagMs, isrRetryBackoffMs: 100 })
@@ -448,4 +450,96 @@ test('a follower that may still be opening its replicas stays in the ISR until t
   fixture.step(2 * lagMs, { type: 'appended', logEndOffset: 11 })
   fixture.step(2.5 * lagMs, { type: 'appended', logEndOffset: 12 })
   assert.equal(fixture.replica.wakeAt(), 3 * lagMs)
+})
+
+const append = (logEndOffset: number): PartitionInput => ({ type: 'appended', logEndOffset })
+/** An acks=1 request for the record before `end`. Its ticket is `end`. */
+const acksOne = (end: number): PartitionInput[] => [append(end), { type: 'acknowledge', ticket: end, lastOffset: end - 1 }]
+const acknowledged = (effects: readonly PartitionEffect[]): number[] =>
+  only(effects, 'produceDone').flatMap((it) => (it.error === ErrorCode.NONE ? it.ticket : []))
+const proposed = (effects: readonly PartitionEffect[]): number[][] => only(effects, 'proposeIsr').map((it) => it.isr.map((m) => m.brokerId))
+
+test('below the minimum ISR, a follower joins only with the records above the high watermark', () => {
+  const fixture = new Fixture({ replicas: [1, 2], isr: [1] })
+  fixture.step(1, ...acksOne(50))
+  assert.deepEqual(proposed([...fixture.fetch(2, 2, 10), ...fixture.fetch(500, 2, 49)]), [])
+  assert.deepEqual(proposed(fixture.fetch(501, 2, 50)), [[1, 2]])
+  assert.equal(fixture.replica.highWatermark, 5)
+})
+
+test('below the minimum ISR, a follower that is always one fetch behind joins', () => {
+  const fixture = new Fixture({ replicas: [1, 2], isr: [1] })
+  const effects = [11, 12, 13, 14].flatMap((end) => [...fixture.step(end, ...acksOne(end)), ...fixture.fetch(end, 2, end - 1)])
+  assert.deepEqual([proposed(effects), acknowledged(effects)], [[[1, 2]], [11, 12, 13, 14]])
+})
+
+for (const [reason, changes, isLeaving] of [
+  ['is being removed', { replicas: [1, 2, 3, 4], addingReplicas: [4], removingReplicas: [1] }, false],
+  ['is not the preferred replica', { replicas: [2, 1, 3] }, false],
+  ['is in maintenance or shutting down', {}, true],
+] as const) {
+  test(`a leader that ${reason} acknowledges acks=1 when the whole ISR has the record`, () => {
+    const fixture = new Fixture(changes)
+    fixture.isLeaving = isLeaving
+    assert.deepEqual(acknowledged([...fixture.step(1, ...acksOne(11), ...acksOne(12)), ...fixture.fetch(2, 2, 12)]), [])
+    assert.deepEqual(acknowledged(fixture.fetch(3, 3, 11)), [11])
+    const deposed = fixture.step(4, { type: 'assigned', assignment: assignment({ leader: 2, leaderEpoch: 5, partitionEpoch: 11 }) })
+    assert.deepEqual(only(deposed, 'produceDone'), [{ type: 'produceDone', ticket: 12, error: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
+  })
+}
+
+test('acks=1 does not wait while the preferred replica is far behind, and that replica joins only with every acknowledged record', () => {
+  const fixture = new Fixture({ replicas: [2, 1, 3], isr: [1, 3] })
+  fixture.fetch(1, 2, 3)
+  fixture.fetch(1, 3, 10)
+  assert.deepEqual(acknowledged(fixture.step(500, ...acksOne(20))), [20])
+  const waiting = [...fixture.fetch(501, 2, 9), ...fixture.step(502, ...acksOne(21)), ...fixture.fetch(700, 2, 10)]
+  assert.deepEqual([acknowledged(waiting), proposed(waiting)], [[21], []])
+  const later = [...fixture.step(701, ...acksOne(22)), ...fixture.fetch(702, 3, 22)]
+  assert.deepEqual([acknowledged(later), proposed(later)], [[], []])
+  assert.deepEqual(proposed(fixture.fetch(703, 2, 21)), [[1, 3, 2]])
+})
+
+test('a follower that fails while no controller can remove it delays acks=1 once, for the maximum lag', () => {
+  const fixture = new Fixture({ replicas: [2, 1, 3] })
+  for (const id of [2, 3]) fixture.fetch(0, id, 10)
+  fixture.step(100, ...acksOne(11))
+  fixture.fetch(101, 2, 11)
+  assert.deepEqual(acknowledged(fixture.replica.wake(100 + lagMs)), [11])
+  assert.deepEqual(acknowledged(fixture.step(101 + lagMs, ...acksOne(12))), [12])
+})
+
+for (const [change, changes] of [
+  ['only removes it', { replicas: [2, 3, 1], removingReplicas: [1] }],
+  ['prefers a follower', { replicas: [2, 1, 3] }],
+] as const) {
+  test(`a leader confirms a reassignment that ${change} once, when the ISR has its acks=1 records`, () => {
+    const fixture = new Fixture()
+    fixture.step(1, ...acksOne(11))
+    const reassigned = fixture.step(2, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 11, logEndOffset: 11 }) })
+    assert.deepEqual(proposed([...reassigned, ...fixture.fetch(3, 2, 11)]), [])
+    assert.deepEqual(proposed(fixture.fetch(4, 3, 11)), [[1, 2, 3]])
+    const response = { ...accepted([1, 2, 3]), minIsr: 3 }
+    assert.deepEqual(proposed(fixture.step(5, { type: 'isrResponse', proposal: 1, response }, append(12))), [])
+    assert.deepEqual(proposed(fixture.replica.wake(5 + lagMs)), [[1]])
+  })
+}
+
+test('a replica that is being copied counts towards the minimum ISR from its first time in the ISR', () => {
+  const fixture = new Fixture({ isr: [1], addingReplicas: [2, 3], copyingReplicas: [2, 3] })
+  assert.deepEqual([fixture.replica.appendError(-1), fixture.replica.highWatermark], [ErrorCode.NONE, 10])
+  fixture.fetch(1, 2, 10)
+  fixture.step(2, { type: 'isrResponse', proposal: 1, response: accepted([1, 2]) }, append(11))
+  assert.deepEqual(proposed(fixture.replica.wake(2 + lagMs)), [[1]])
+  // The controller has made broker 2 an eligible leader replica, which the leader's metadata does not show yet.
+  fixture.step(3 + lagMs, { type: 'isrResponse', proposal: 2, response: accepted([1], 12) })
+  assert.deepEqual([fixture.replica.appendError(-1), fixture.replica.highWatermark], [ErrorCode.NOT_ENOUGH_REPLICAS, 10])
+})
+
+test('below the minimum ISR, records are at risk until every replica that could be elected has them', () => {
+  const fixture = new Fixture({ isr: [1] })
+  fixture.ineligible.add(3)
+  fixture.step(1, ...acksOne(50))
+  fixture.fetch(2, 2, 30)
+  assert.deepEqual([fixture.replica.recordsAtRisk('running'), fixture.replica.recordsAtRisk('all')], [20, 45])
 })

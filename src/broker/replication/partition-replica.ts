@@ -16,6 +16,8 @@ export interface BrokerView {
   isKafka(brokerId: NodeId): boolean
   /** The controller has excluded the broker as slow or stalling (decision 0072). */
   isExcluded(brokerId: NodeId): boolean
+  /** This broker is in maintenance or about to shut down, so its leaderships will move. */
+  isLeaving(): boolean
   /** How long a sound broker may need to open all its replicas. */
   openingMs?(): Millis
 }
@@ -46,7 +48,9 @@ export interface PartitionAssignment {
   readonly leaderRecoveryState: LeaderRecoveryState
   readonly addingReplicas: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
-  /** `min.insync.replicas` of the topic; the effective minimum is the lesser of it and the number of replicas. */
+  /** The adding replicas that do not count towards the effective minimum ISR; see `copyingReplicas`. None by default. */
+  readonly copyingReplicas?: readonly NodeId[]
+  /** `min.insync.replicas` of the topic; the effective minimum is the lesser of it and the number of replicas that count. */
   readonly minInsyncReplicas: number
   readonly logEndOffset: Offset
   /** See the `appended` input. */
@@ -96,6 +100,8 @@ export type PartitionInput =
   | { readonly type: 'logStartMoved'; readonly logStartOffset: Offset }
   /** An acks=all produce request waits for its records, which end at `lastOffset` in the local log, to be committed. */
   | { readonly type: 'produce'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
+  /** An acks=1 produce request has its records, which end at `lastOffset`, durable in the local log. */
+  | { readonly type: 'acknowledge'; readonly ticket: Ticket; readonly lastOffset: Offset }
   /**
    * A replica fetched, which acknowledges all records below `fetchOffset`. Send this only if `fetchError` returned NONE and the log found
    * no diverging epoch. A fetch is ignored if it has another leader epoch, a stale broker epoch, an offset beyond the log end, or comes
@@ -206,6 +212,9 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
       case 'produce':
         this.onProduce(now, input.ticket, input.lastOffset, input.deadline)
         break
+      case 'acknowledge':
+        this.onAcknowledge(now, input.ticket, input.lastOffset)
+        break
       case 'appended':
         this.onAppended(now, input.logEndOffset, input.durableOffset ?? input.logEndOffset)
         break
@@ -296,6 +305,16 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   /** The smallest log start offset of the live replicas; -1 unless this broker is the leader and knows all of them. */
   get lowWatermark(): Offset {
     return this.state.kind === 'leader' ? this.state.leadership.lowWatermark : NO_OFFSET
+  }
+
+  /** False while this broker is the leader, and an ISR member may lack records that it has acknowledged with acks=1. */
+  get isReadyForTransfer(): boolean {
+    return this.state.kind !== 'leader' || this.state.leadership.isReadyForTransfer
+  }
+
+  /** See `Leadership.recordsAtRisk`; 0 unless this broker is the leader. */
+  recordsAtRisk(successors: 'running' | 'all'): number {
+    return this.state.kind === 'leader' ? this.state.leadership.recordsAtRisk(successors) : 0
   }
 
   /** Call immediately before an append. Returns NONE, NOT_LEADER_OR_FOLLOWER or, for acks=all, NOT_ENOUGH_REPLICAS. */
@@ -414,6 +433,11 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
 
   private onProduce(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
     if (this.state.kind === 'leader') this.state.leadership.produce(now, ticket, lastOffset, deadline)
+    else this.effects.push({ type: 'produceDone', ticket, error: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  }
+
+  private onAcknowledge(now: Millis, ticket: Ticket, lastOffset: Offset): void {
+    if (this.state.kind === 'leader') this.state.leadership.acknowledge(now, ticket, lastOffset)
     else this.effects.push({ type: 'produceDone', ticket, error: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
 

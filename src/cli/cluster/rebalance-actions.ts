@@ -191,7 +191,8 @@ async function noteUnderMinIsr(context: Context, moves: readonly Move[]): Promis
   const names = (await movesUnderMinIsr(context.client, moves)).map(nameOf)
   if (names.length === 0) return
   const remedy = 'To avoid that, first lower min.insync.replicas to the current replication factor.'
-  context.note(`Warning: writes with acks=all to ${partitionList(names)} will fail until the new replicas are in sync. ${remedy}`)
+  const risk = `writes with acks=all to ${partitionList(names)} will fail until the new replicas are in sync.`
+  context.note(`If the leader runs Kafka or Odradek up to 0.7.0, ${risk} ${remedy}`)
 }
 
 function noteRatesLeft(context: Context, brokers: readonly NodeId[]): void {

@@ -30,6 +30,7 @@ import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
+import { UnconfirmedReorders } from './partitions/unconfirmed-reorders.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { recoverMetadata } from './recovery/recover-metadata.ts'
@@ -104,6 +105,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
   private drain: MaintenanceDrain | null = null
+  private readonly reorders = new UnconfirmedReorders()
   private readonly recovery: UncleanRecovery
   private isActive = false
   /** A blocked broker may be fenced and still be in ISRs. */
@@ -129,6 +131,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
       shrinks: new UnconfirmedShrinks(),
+      transferReadiness: new Map(),
       restores: new OpenRestores(image, entropy),
       timelineReports: new TimelineReports(image),
       topicRules: new Map(),
@@ -181,6 +184,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
     this.drain?.maybeSchedule(now)
     const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
+    this.reorders.onDecided(this.state, now, command, out)
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
 
@@ -203,7 +207,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { failover } = this.state
     if (isFrozen(this.image)) return false
     if (this.hasInactiveIsrMembers) return command.api !== 'activate'
-    if (!failover.isRunning) return false
+    if (!failover.isRunning) return command.api === 'electLeaders' && this.reorders.delaysElections
     if (command.api === 'fence' && this.image.brokers.isActive(command.brokerId)) failover.expedite()
     return !commandsDuringFailover.has(command.api)
   }
@@ -250,6 +254,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.state.fitness.beginTerm(now)
     this.recovery.reset()
     this.state.shrinks.clear()
+    this.state.transferReadiness.clear()
+    this.reorders.clear()
     this.state.timelineReports.begin(now)
     this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
@@ -284,7 +290,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.nextExpiry()?.at ?? NEVER,
       this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
-      this.nextRebalance,
+      this.reorders.delaysElections ? this.reorders.endsAt : this.nextRebalance,
       this.nextUncleanRound,
       this.recovery.nextRoundAt,
       this.repair?.nextRoundAt ?? NEVER,
@@ -328,7 +334,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.recovery.runRound(now, out)
     } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
       this.repair.runRound(now, out)
-    } else if (this.nextRebalance <= now) {
+    } else if (this.reorders.endsAt <= now) {
+      this.reorders.clear()
+      this.nextRebalance = Math.max(this.nextRebalance, now)
+    } else if (this.nextRebalance <= now && !this.reorders.delaysElections) {
       const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs
     } else {

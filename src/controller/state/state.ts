@@ -46,6 +46,8 @@ export interface ControllerState {
   readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
   readonly shrinks: UnconfirmedShrinks
+  /** The `transferReadinessField` of each broker's last heartbeat. Kafka and earlier releases have no entry. */
+  readonly transferReadiness: Map<NodeId, boolean>
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */

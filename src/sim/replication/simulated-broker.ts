@@ -169,6 +169,7 @@ export class SimulatedBroker {
       isEligibleForIsr: (id, brokerEpoch) => this.isEligibleForIsr(id, brokerEpoch),
       brokerEpoch: (id) => (id === this.id ? this.brokerEpoch : (this.image.brokers.get(id)?.brokerEpoch ?? -1)),
       isExcluded: () => false,
+      isLeaving: () => false,
       isKafka: () => false,
     }
     return new PartitionReplica({ brokerId: this.id, brokers, replicaLagTimeMaxMs, isrRetryBackoffMs: 50 })

@@ -430,7 +430,7 @@ class ProduceOperation implements BatchSource {
         logStartOffset: partition.log.logStartOffset,
       }
       if (this.request.acks === acksAll) this.awaitCommit(partition, outcome.lastOffset, result, setResult, isLent)
-      else if (this.request.acks === acksLeader) this.awaitFlush(partition, outcome.lastOffset, result, setResult)
+      else if (this.request.acks === acksLeader) this.awaitLeaderAck(partition, outcome.lastOffset, result, setResult)
       return result
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
@@ -454,13 +454,11 @@ class ProduceOperation implements BatchSource {
     })
   }
 
-  /**
-   * Waits for the leader's fsync if `flush.messages` requires one. There is no timeout, as in Kafka, where the flush is part of the append.
-   */
-  private awaitFlush(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
+  /** There is no timeout, as in Kafka, where the flush that `flush.messages` requires is part of the append. */
+  private awaitLeaderAck(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
     this.unfinished += 1
-    partition.awaitDurable(lastOffset + 1, (counts) => {
-      setResult(counts ? result : this.refusedWithHint(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    partition.awaitLeaderAck(lastOffset, (error) => {
+      setResult(error === ErrorCode.NONE ? result : this.refusedWithHint(partition, error))
       this.oneFinished()
     })
   }

@@ -8,6 +8,7 @@ import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { sessionExtensionField } from '../../../protocol/extended-timeout.ts'
 import { blockedBrokerField, timelinePositionField, storedPositionField } from '../../../protocol/timeline-fields.ts'
+import { transferReadinessField } from '../../../protocol/transfer-readiness.ts'
 import { blockBroker } from '../cluster/timeline-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -43,6 +44,10 @@ export function heartbeatOnThisTimeline(state: ControllerState, now: Millis, req
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
   state.shrinks.onHeartbeat(broker.id)
+  const readiness = transferReadinessField.read(request)
+  if (readiness !== null) state.transferReadiness.set(broker.id, readiness.isReady)
+  // The backup thread's heartbeats have neither fields nor an offset.
+  else if (request.currentMetadataOffset >= 0) state.transferReadiness.delete(broker.id)
   const stored = storedPositionField.read(request)
   if (stored !== null) state.timelineReports.storedPositions.set(broker.id, { brokerEpoch: broker.epoch, offset: stored.offset })
   if (isFrozen(state.image))

@@ -12,6 +12,7 @@ const roundIntervalMs: Millis = 500
  *
  *  1. A round changes only leaders. The new leader is an active ISR member that is not in maintenance.
  *  2. Rounds run only while a broker in maintenance is a leader.
+ *  3. A broker keeps its leaderships while it reports that a transfer could lose records with acks=1.
  */
 export class MaintenanceDrain {
   nextRoundAt: Millis = NEVER
@@ -24,8 +25,7 @@ export class MaintenanceDrain {
 
   /** Called for every request. Heartbeats therefore keep the rounds going, whatever made the broker a leader. */
   maybeSchedule(now: Millis): void {
-    const { image, index } = this.state
-    if (this.nextRoundAt === NEVER && brokersInMaintenance(image).some((id) => index.leaderships(id) > 0))
+    if (this.nextRoundAt === NEVER && this.readyBrokers().some((id) => this.state.index.leaderships(id) > 0))
       this.nextRoundAt = Math.max(now, this.lastRoundAt + roundIntervalMs)
   }
 
@@ -36,10 +36,10 @@ export class MaintenanceDrain {
   }
 
   private transferLeaders(out: RecordBatch): void {
-    const { image, index } = this.state
+    const { index } = this.state
     const counts = new Map<NodeId, number>()
     const leaderships = (id: NodeId): number => counts.get(id) ?? index.leaderships(id)
-    for (const { topic, partition } of [...new Set(brokersInMaintenance(image))].flatMap((id) => this.leaderPartitions(id))) {
+    for (const { topic, partition } of [...new Set(this.readyBrokers())].flatMap((id) => this.leaderPartitions(id))) {
       if (out.size >= electionsPerRoundMax) return
       const context = changeContext(this.state, topic, partition)
       const successor = successorOf(partition, context, leaderships)
@@ -49,6 +49,11 @@ export class MaintenanceDrain {
       out.add('partitionChange', draft)
       counts.set(successor, leaderships(successor) + 1)
     }
+  }
+
+  private readyBrokers(): readonly NodeId[] {
+    const { image, sessions, transferReadiness } = this.state
+    return brokersInMaintenance(image).filter((id) => transferReadiness.get(id) ?? sessions.metadataOffset(id) >= 0)
   }
 
   /** Omits partitions without an in-sync follower. */

@@ -44,6 +44,8 @@ export interface PartitionTarget {
   readonly recentlyInSync?: readonly NodeId[]
   /** The replica that leaves the ISR because its broker has registered again. */
   readonly restarted?: NodeId
+  /** The leader completes a reassignment that removes it, with an AlterPartition request, once the ISR has its acks=1 records. */
+  readonly awaitsLeader?: boolean
   /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
   readonly bumpEpoch?: boolean
   /** The directory that a broker reports for its replica. */
@@ -110,7 +112,7 @@ interface Goal {
  *     fetches) or has lost its data, and, before metadata version 3.6-IV0, when the ISR shrinks.
  *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
  *     recorded when it rejoins the ISR or is elected uncleanly.
- *  7. Any change that satisfies a reassignment also completes it.
+ *  7. Any change that satisfies a reassignment also completes it, except its start if that would remove the leader (`awaitsLeader`).
  *  8. A reassignment never brings two brokers of one host into the ISR, so min ISR counts hosts. A move within a host completes by itself
  *     in the change that would (decision 0064).
  *  9. While a durable partition cannot commit, `lastIsr` lists the replicas that were in sync. A replica leaves it by losing fsynced data.
@@ -223,6 +225,7 @@ function completed(partition: PartitionImage, target: PartitionTarget, context: 
     removing: wanted.removing,
   }
   if (goal.adding.length === 0 && goal.removing.length === 0) return goal
+  if (target.awaitsLeader === true && goal.removing.includes(partition.leader)) return goal
   const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
   const replicas = goal.replicas.filter((replica) => !goal.removing.includes(replica))
   const enough = Math.min(context.minIsr, replicas.length, goal.isr.length + goal.elr.length)

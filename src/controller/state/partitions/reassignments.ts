@@ -53,7 +53,8 @@ function alterOne(
   if ('errorCode' in target) return target
   // Starting a reassignment must not trigger an unclean election. Cancelling one may remove the leader, so the topic config applies.
   const election = replicas === null && uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const draft = partitionChange(partition, { ...target, election }, changeContext(state, topic, partition))
+  const awaitsLeader = state.transferReadiness.has(partition.leader)
+  const draft = partitionChange(partition, { ...target, election, awaitsLeader }, changeContext(state, topic, partition))
   if (draft !== null) out.add('partitionChange', draft)
   return done
 }
