@@ -1,3 +1,4 @@
+import type { NodeId } from '../base/units.ts'
 import { PrivateField } from './private-field.ts'
 import { bool } from './schema.ts'
 
@@ -7,3 +8,22 @@ import { bool } from './schema.ts'
  * ISR member replace it as leader.
  */
 export const transferReadinessField = new PrivateField('TransferReadiness', { isReady: bool('0+') })
+
+interface Placement {
+  readonly leader: NodeId
+  readonly isr: readonly NodeId[]
+  readonly replicas: readonly NodeId[]
+  readonly addingReplicas: readonly NodeId[]
+  readonly removingReplicas: readonly NodeId[]
+}
+
+/**
+ * Whether a change lets an ISR member replace the leader at once: a reassignment has nothing left to copy before it removes the leader, or
+ * prefers that member. The leader confirms such a change with AlterPartition (decision 0201).
+ */
+export function needsLeaderConfirmation(before: Placement, after: Placement): boolean {
+  const { leader, isr, replicas, addingReplicas, removingReplicas } = after
+  if (removingReplicas.includes(leader) && addingReplicas.every((id) => isr.includes(id))) return true
+  const preferred = replicas[0] ?? leader
+  return preferred !== leader && preferred !== before.replicas[0] && isr.includes(preferred)
+}

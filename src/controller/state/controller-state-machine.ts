@@ -30,7 +30,7 @@ import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
-import { UnconfirmedReorders } from './partitions/unconfirmed-reorders.ts'
+import { UnconfirmedTransfers } from './partitions/unconfirmed-transfers.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { recoverMetadata } from './recovery/recover-metadata.ts'
@@ -105,7 +105,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
   private drain: MaintenanceDrain | null = null
-  private readonly reorders = new UnconfirmedReorders()
+  private readonly transfers = new UnconfirmedTransfers()
   private readonly recovery: UncleanRecovery
   private isActive = false
   /** A blocked broker may be fenced and still be in ISRs. */
@@ -184,7 +184,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
     this.drain?.maybeSchedule(now)
     const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
-    this.reorders.onDecided(this.state, now, command, out)
+    this.transfers.onDecided(this.state, now, command, out)
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
 
@@ -207,7 +207,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { failover } = this.state
     if (isFrozen(this.image)) return false
     if (this.hasInactiveIsrMembers) return command.api !== 'activate'
-    if (!failover.isRunning) return command.api === 'electLeaders' && this.reorders.delaysElections
+    if (!failover.isRunning) return command.api === 'electLeaders' && this.transfers.delaysElections
     if (command.api === 'fence' && this.image.brokers.isActive(command.brokerId)) failover.expedite()
     return !commandsDuringFailover.has(command.api)
   }
@@ -255,7 +255,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.recovery.reset()
     this.state.shrinks.clear()
     this.state.transferReadiness.clear()
-    this.reorders.clear()
+    this.transfers.clear()
     this.state.timelineReports.begin(now)
     this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
@@ -290,7 +290,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.nextExpiry()?.at ?? NEVER,
       this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
-      this.reorders.delaysElections ? this.reorders.endsAt : this.nextRebalance,
+      this.transfers.delaysElections ? this.transfers.nextRoundAt : this.nextRebalance,
       this.nextUncleanRound,
       this.recovery.nextRoundAt,
       this.repair?.nextRoundAt ?? NEVER,
@@ -334,10 +334,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.recovery.runRound(now, out)
     } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
       this.repair.runRound(now, out)
-    } else if (this.reorders.endsAt <= now) {
-      this.reorders.clear()
+    } else if (this.transfers.nextRoundAt <= now) {
+      this.transfers.runRound(this.state, now, out)
       this.nextRebalance = Math.max(this.nextRebalance, now)
-    } else if (this.nextRebalance <= now && !this.reorders.delaysElections) {
+    } else if (this.nextRebalance <= now && !this.transfers.delaysElections) {
       const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs
     } else {

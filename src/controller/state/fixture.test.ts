@@ -1,3 +1,4 @@
+import { transferReadinessField } from '../../protocol/transfer-readiness.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import assert from 'node:assert/strict'
 import { Prng } from '../../base/prng.ts'
@@ -29,6 +30,8 @@ export const clusterId = 'AAAAAAAAAAAAAAAAAAAAeA'
  * decoded records, as a standby does.
  */
 export class TestController {
+  /** What each broker reports in its heartbeats. The others run an earlier release. */
+  readonly transferReadiness = new Map<number, boolean>()
   now = 1_000_000
   readonly prng: Prng
   readonly log: MetadataRecord[] = []
@@ -185,6 +188,10 @@ export class TestController {
       readonly cordonedLogDirs?: readonly string[]
     } = {},
   ) {
+    const links = unreachableBrokersField(
+      this.links.flatMap(([from, to]) => (from === id ? [{ id: to, address: `broker${to}:9092` }] : [])),
+    )
+    const isReady = this.transferReadiness.get(id)
     return this.call('brokerHeartbeat', {
       brokerId: id,
       brokerEpoch: options.epoch ?? this.epochs.get(id) ?? -1,
@@ -193,7 +200,7 @@ export class TestController {
       wantShutDown: options.wantShutDown ?? false,
       offlineLogDirs: options.offlineLogDirs ?? [],
       cordonedLogDirs: options.cordonedLogDirs ?? null,
-      ...unreachableBrokersField(this.links.flatMap(([from, to]) => (from === id ? [{ id: to, address: `broker${to}:9092` }] : []))),
+      ...(isReady === undefined ? links : transferReadinessField.write({ isReady }, links)),
     })
   }
 

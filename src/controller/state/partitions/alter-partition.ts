@@ -28,7 +28,7 @@ interface Member {
  * partition epoch. The checks and their order follow ReplicationControlManager.validateAlterPartitionData.
  *
  * As an extension, any replica may remove itself, and only itself, from the ISR if a remaining member can lead. Kafka returns
- * INVALID_REQUEST. This lets a broker with a full disk give up individual partitions without being fenced.
+ * INVALID_REQUEST. This lets a broker with a full or stalled disk give up individual partitions without being fenced.
  */
 export function alterPartition(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)

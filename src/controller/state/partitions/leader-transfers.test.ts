@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AlterOp, ResourceType } from '../../../config/alter.ts'
+import { maintenanceKey } from '../../../config/tables/maintenance.ts'
+import { copyingReplicas } from '../../../metadata/partition-image.ts'
+import { TestController } from '../fixture.test.ts'
+
+/** Broker 1 leads `t`, and has acknowledged records with acks=1 that its followers may lack. */
+function unready(leaderRebalanceIntervalMs = 300_000): TestController {
+  const controller = new TestController({ elr: true, settings: { leaderRebalanceIntervalMs } })
+  controller.transferReadiness.set(1, false)
+  controller.up(1, 2, 3).createTopic('t', [[1, 2, 3]])
+  return controller
+}
+
+function reassign(controller: TestController, replicas: readonly number[]): void {
+  controller.call('alterPartitionReassignments', { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas }] }] })
+}
+
+function leaderAfter(controller: TestController, ms: number): number {
+  controller.passWithHeartbeats(ms, 1, 2, 3)
+  return controller.partition('t').leader
+}
+
+test('the drain waits until the broker reports that it is ready', () => {
+  const controller = unready()
+  const configs = [{ name: maintenanceKey.name, configOperation: AlterOp.APPEND, value: '1' }]
+  controller.call('incrementalAlterConfigs', {
+    resources: [{ resourceType: ResourceType.BROKER, resourceName: '', configs }],
+    validateOnly: false,
+  })
+  assert.equal(leaderAfter(controller, 3_000), 1)
+  controller.transferReadiness.set(1, true)
+  assert.equal(leaderAfter(controller, 1_000), 2)
+})
+
+test('a reassignment that only removes the leader ends with its AlterPartition request, with its failure, or after 2 s', () => {
+  const ends: readonly ((controller: TestController) => unknown)[] = [
+    (it) => it.alterIsr('t', [1, 2, 3]),
+    (it) => it.heartbeat(1, { wantFence: true }),
+    (it) => leaderAfter(it, 2_000),
+  ]
+  for (const end of ends) {
+    const controller = unready()
+    reassign(controller, [2, 3])
+    assert.deepEqual([controller.partition('t').leader, controller.partition('t').removingReplicas], [1, [1]])
+    end(controller)
+    assert.deepEqual([controller.partition('t').leader, controller.partition('t').replicas], [2, [2, 3]])
+  }
+})
+
+test('a preferred election after a new order of replicas waits for the leader to confirm that order', () => {
+  const controller = unready(100)
+  const { partitionEpoch } = controller.partition('t')
+  reassign(controller, [2, 1, 3])
+  controller.alterIsr('t', [1, 2, 3], { partitionEpoch })
+  assert.equal(leaderAfter(controller, 1_000), 1)
+  controller.alterIsr('t', [1, 2, 3])
+  assert.equal(leaderAfter(controller, 250), 2)
+})
+
+test('that election waits at most 2 s, and not at all for a leader of an earlier release', () => {
+  const controller = unready(100)
+  reassign(controller, [2, 1, 3])
+  assert.equal(leaderAfter(controller, 2_250), 2)
+  reassign(controller, [3, 1, 2])
+  assert.equal(leaderAfter(controller, 250), 3)
+})
+
+for (const [list, elr, configs] of [
+  ['the ELR', true, {}],
+  ['the last ISR of a durable topic', false, { 'flush.messages': '1' }],
+] as const) {
+  test(`an adding replica that the controller has put in ${list} is not copying`, () => {
+    const controller = new TestController({ elr }).up(1, 2, 3)
+    controller.createTopic('t', [[1]], { 'min.insync.replicas': '2', ...configs })
+    reassign(controller, [1, 2, 3])
+    assert.deepEqual(copyingReplicas(controller.partition('t')), [2, 3])
+    controller.alterIsr('t', [1, 2])
+    controller.alterIsr('t', [1])
+    assert.deepEqual(copyingReplicas(controller.partition('t')), [3])
+  })
+}
