@@ -121,7 +121,7 @@ export const logEvents = {
     'isr-expanded': 'Replicas joined the ISR of partitions whose leader is this broker.',
     'isr-proposals-unanswered': 'AlterPartition got no response and is retried.',
     'replica-fetch': 'A follower truncated its log or met a fetch error.',
-    'replicas-left': 'Replicas on a full or slow disk left the ISR.',
+    'replicas-left': 'Replicas on a full or stalled disk left the ISR.',
     'hand-over-unanswered': 'The request to leave the ISR got no response and is retried.',
     'partition-unknown-after-recovery': 'The metadata that `quorum recover` kept does not assign a local log, which is kept as `-stray`.',
     'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or set aside.',
@@ -182,6 +182,7 @@ export const logEvents = {
     'log-directory-has-room': 'A full log directory accepts records again.',
     'log-directory-slow':
       'Fsyncs take longer than `odradek.log.dir.slow.sync.ms`. See [a slow disk](../operations/recovery.md#a-slow-disk).',
+    'log-directory-stalled': 'An fsync does not end, so replicas leave their ISRs. See [a stalled disk](failover.md#a-disk-stalls).',
     'log-directory-hung': 'A disk call blocks the broker. Repeats every 10 s. See [a hung disk](../operations/recovery.md#a-hung-disk).',
     'log-directory-fast': 'A slow log directory has recovered.',
     'log-directory-not-measured': 'The free space of a log directory could not be read.',

@@ -135,7 +135,7 @@ for (const fault of ['kill', 'freeze', 'lag'] as const) {
     client.consume({ topics: ['t'] }, (it) => offsets.push(it.offset))
     await world.until(() => offsets.length === 2, 2_000)
     assert.deepEqual(fetches().slice(0, 2), [leader, follower])
-    if (fault === 'lag') for (const it of world.node(follower).incarnation?.broker.partitions ?? []) it.setDiskSlow(true)
+    if (fault === 'lag') for (const it of world.node(follower).incarnation?.broker.partitions ?? []) it.setDiskFull(true)
     else world[fault](follower)
     await fill(2)
     await world.until(() => offsets.length === 4, fault === 'lag' ? 16_000 : 2_000)

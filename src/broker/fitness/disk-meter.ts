@@ -4,6 +4,7 @@ import type { LogDirectory } from '../../log/log-directory.ts'
 import { cpuWaitMsMax, type DirectoryLatency } from '../../protocol/latency-report.ts'
 import { DiskLatencyState } from './disk-latency-state.ts'
 import { SampleSeries } from './sample-series.ts'
+import type { ProbeTimes } from './stall-rule.ts'
 
 /** Between fsync probes, unless producers wait for fsyncs. Then every period has a probe. */
 const probeIntervalMs: Millis = 3_000
@@ -39,6 +40,7 @@ export class DiskMeter<Directory extends MeasuredDirectory = LogDirectory> {
   private runningSince: Millis | null = null
   /** The start of the last probe, or the last time that a running one was counted. */
   private probedAt: Millis
+  private previousProbeMs: Millis = 0
   private hasProbeFailed = false
   /** The probe durations of this period. They are assessed at its end, when its CPU wait is known. */
   private readonly probesMs: Millis[] = []
@@ -54,6 +56,10 @@ export class DiskMeter<Directory extends MeasuredDirectory = LogDirectory> {
   /** Fsyncs exceed the fixed limit, whatever the peers' take. */
   get isSlow(): boolean {
     return this.latency.isSlow
+  }
+
+  probeTimes(now: Millis): ProbeTimes {
+    return { runningMs: now - (this.runningSince ?? now), previousMs: this.previousProbeMs }
   }
 
   /** Null if the directory is out of service. `isSuspect`: the controller has found it slow. */
@@ -106,8 +112,9 @@ export class DiskMeter<Directory extends MeasuredDirectory = LogDirectory> {
         file.write(0, [Buffer.alloc(pageBytes, 1)])
         if (countsAsAppend) this.appends.add(clock.mono() - startedAt)
         await file.sync(true)
-        this.syncs.add(clock.mono() - startedAt)
-        this.probesMs.push(clock.mono() - startedAt)
+        this.previousProbeMs = clock.mono() - startedAt
+        this.syncs.add(this.previousProbeMs)
+        this.probesMs.push(this.previousProbeMs)
         this.hasProbeFailed = false
       } finally {
         this.runningSince = null

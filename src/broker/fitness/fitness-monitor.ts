@@ -1,5 +1,6 @@
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { hasFlushLimit } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { type Degradation, degradationsField, degradationsOf, describeDegradation, isSlowness } from '../../protocol/degradations.ts'
 import { cpuWaitMsMax, type LatencyReport, latencyReportField, latencyRequestField, samplePeriodMs } from '../../protocol/latency-report.ts'
@@ -12,7 +13,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { DiskMeter } from './disk-meter.ts'
 import { LoopMeter, type ProbeReason } from './loop-meter.ts'
 import { RoundTripMeter } from './round-trip-meter.ts'
-import { SlowDiskFallback, waitsForSync } from './slow-disk-fallback.ts'
+import { StalledReplicas } from './stalled-replicas.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'links' | 'settings'>
 
@@ -34,14 +35,14 @@ const scanIntervalMs: Millis = 3_000
  *   any      --no record for `idleAfterMs` and no slow broker, or no reports are wanted-->  idle
  *
  * A cluster's only broker stays idle. An idle broker sends no report, but still notices long delays of its event loop.
- * A broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
+ * A broker decides by itself only where it needs no comparison of brokers: see `IsolationMonitor` and `StalledReplicas`.
  */
 export class FitnessMonitor {
   private readonly context: Context
   private readonly partitions: () => Iterable<HostedPartition>
   private readonly disks: readonly DiskMeter[]
   private readonly roundTrips: RoundTripMeter
-  private readonly fallback: SlowDiskFallback
+  private readonly stalledReplicas: StalledReplicas
   private readonly loop: LoopMeter
   private isIdle = true
   private timer: Timer | null = null
@@ -63,7 +64,7 @@ export class FitnessMonitor {
     this.disks = config.logDirSlowSyncMs > 0 ? directories.map((it) => new DiskMeter(ports, it, config.logDirSlowSyncMs)) : []
     this.loop = new LoopMeter(ports)
     this.roundTrips = new RoundTripMeter(ports, view, (ms) => this.onDelay(ms))
-    this.fallback = new SlowDiskFallback(context, withdrawals)
+    this.stalledReplicas = new StalledReplicas(context, withdrawals)
   }
 
   start(): void {
@@ -107,6 +108,10 @@ export class FitnessMonitor {
     return this.slowBrokers.find((it) => it.broker === this.context.config.nodeId)
   }
 
+  private get isAlone(): boolean {
+    return [...this.context.view.image.brokers.all()].length < 2
+  }
+
   private get probeReason(): ProbeReason | null {
     if (this.own?.cause === 'starved-cpu' && this.own.outcome === 'demoted') return 'demoted'
     return this.isCpuProbeRequested ? 'requested' : null
@@ -139,7 +144,11 @@ export class FitnessMonitor {
 
   private endPeriod(now: Millis): void {
     const { own } = this
-    if (!this.isIdle && now >= this.scannedAt + scanIntervalMs) this.findDurableDirectories(now)
+    const hasAppended = this.noteAppends(now)
+    // Records that arrive between two scans may be the first of a durable topic, and the last before a stall.
+    const isScanWanted = !this.isAlone && (this.lastAppend.at > this.scannedAt || !this.isIdle)
+    const isScanned = isScanWanted && now >= this.scannedAt + scanIntervalMs
+    if (isScanned) this.findDurableDirectories(now)
     const loop = this.loop.endPeriod(now, this.probeReason)
     this.context.links.onLoopDelays([this.ownDelay, ...this.peerDelays])
     const directories = this.disks.flatMap(
@@ -148,23 +157,28 @@ export class FitnessMonitor {
     const links = this.roundTrips.endPeriod(now)
     this.report = this.isIdle ? null : { ...loop, directories, links }
     this.periodStartedAt = now
-    const unhandled = this.disks.filter((it) => it.isSlow && !this.isRequested).map((it) => it.directory)
-    this.fallback.update(now, unhandled, this.partitions)
+    const mayWaitForSync = ((hasAppended || isScanned) && this.disks.some((it) => it.isDurable)) || this.stalledReplicas.isAnyWaiting
+    if (mayWaitForSync) this.stalledReplicas.check(now, this.disks, this.partitions())
     this.updateActivity(now)
   }
 
-  private updateActivity(now: Millis): void {
+  /** Returns whether records have arrived in this period. */
+  private noteAppends(now: Millis): boolean {
     const count = this.context.directories.reduce((sum, it) => sum + it.appended.count, 0)
-    if (count !== this.lastAppend.count) this.lastAppend = { count, at: now }
-    const isAlone = [...this.context.view.image.brokers.all()].length < 2
-    this.isIdle = !this.isRequested || isAlone || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
+    if (count === this.lastAppend.count) return false
+    this.lastAppend = { count, at: now }
+    return true
+  }
+
+  private updateActivity(now: Millis): void {
+    this.isIdle = !this.isRequested || this.isAlone || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
     if (this.isRequested) this.roundTrips.chooseTargets(this.isIdle)
     else this.roundTrips.disconnect()
   }
 
   private findDurableDirectories(now: Millis): void {
     const durable = new Set<LogDirectory>()
-    for (const partition of this.partitions()) if (waitsForSync(partition)) durable.add(partition.directory)
+    for (const partition of this.partitions()) if (hasFlushLimit(partition.log.config)) durable.add(partition.directory)
     for (const disk of this.disks) disk.isDurable = durable.has(disk.directory)
     this.scannedAt = now
   }

@@ -117,8 +117,6 @@ export class HostedPartition implements Sleeper {
   /** The leader to fetch from. It stays set while fetching is paused. */
   private following: { readonly leader: NodeId; readonly epoch: Epoch } | null = null
   private isDiskFull = false
-  /** The replica stays out of the ISR because its disk is slow. */
-  private isDiskSlow = false
   /** The log is corrupt, so the replica must not fetch with it. */
   private isCorrupt = false
   /** Created on first use, because few replicas are added by a reassignment. */
@@ -435,27 +433,12 @@ export class HostedPartition implements Sleeper {
     if (this.directory.isFull) throw new DiskError('ENOSPC', this.directory.path, `${this.name}: append in`)
   }
 
-  private get isPaused(): boolean {
-    return this.isDiskFull || this.isDiskSlow
-  }
-
   /** A replica on a full disk does not fetch, so that its leader does not consider it in sync. */
   setDiskFull(isDiskFull: boolean): void {
-    const wasPaused = this.isPaused
+    if (isDiskFull === this.isDiskFull) return
     this.isDiskFull = isDiskFull
-    this.updateFetching(wasPaused)
-  }
-
-  /** A replica on a slow disk does not fetch either, so that acks=all does not wait for it. */
-  setDiskSlow(isDiskSlow: boolean): void {
-    const wasPaused = this.isPaused
-    this.isDiskSlow = isDiskSlow
-    this.updateFetching(wasPaused)
-  }
-
-  private updateFetching(wasPaused: boolean): void {
-    if (this.isPaused === wasPaused || this.following === null || this.isCorrupt) return
-    if (this.isPaused) this.deps.unfollow(this)
+    if (this.following === null || this.isCorrupt) return
+    if (isDiskFull) this.deps.unfollow(this)
     else this.deps.follow(this, this.following.leader, this.following.epoch)
   }
 
@@ -592,7 +575,7 @@ export class HostedPartition implements Sleeper {
         return this.deps.becameLeader(this)
       case 'becameFollower':
         this.following = effect.leader < 0 ? null : { leader: effect.leader, epoch: effect.epoch }
-        if (effect.leader < 0 || this.isPaused || this.isCorrupt) return this.deps.unfollow(this)
+        if (effect.leader < 0 || this.isDiskFull || this.isCorrupt) return this.deps.unfollow(this)
         return this.deps.follow(this, effect.leader, effect.epoch)
       case 'lostLeadership':
         this.groupCommit.failWaiters()

@@ -3,7 +3,9 @@ import type { Ticket } from '../../base/machine.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { needsLeaderConfirmation } from '../../protocol/transfer-readiness.ts'
 import type { EffectList } from './effect-list.ts'
+import { FlushComparison, type FlushTimes } from './flush-comparison.ts'
 import { FollowerProgress } from './follower-progress.ts'
 import { LeaderAcks } from './leader-acks.ts'
 import { assertAcknowledged, assertCommitted, assertMembership, assertProposed } from './leader-invariants.ts'
@@ -65,14 +67,6 @@ function actionForError(error: ErrorCode): ErrorAction {
   }
 }
 
-/** Whether an ISR member could replace the leader at once: a reassignment has only the leader left to remove, or prefers that member. */
-function needsConfirmation(before: PartitionAssignment, after: PartitionAssignment): boolean {
-  const { leader, isr, replicas, addingReplicas, removingReplicas } = after
-  if (removingReplicas.includes(leader) && addingReplicas.every((id) => isr.includes(id))) return true
-  const preferred = replicas[0] ?? leader
-  return preferred !== leader && preferred !== before.replicas[0] && isr.includes(preferred)
-}
-
 /**
  * The state of a partition's leader in one leader epoch (kafka.cluster.Partition).
  *
@@ -113,6 +107,7 @@ export class Leadership {
   private readonly effects: EffectList<PartitionEffect>
   private readonly parked: ParkedProduces
   private readonly acks: LeaderAcks
+  private readonly flushes = new FlushComparison()
   private assignment: PartitionAssignment
   /** The controller may wait for an AlterPartition request, even without a change, before it transfers the leadership. */
   private mustConfirmTransfer: boolean
@@ -141,7 +136,7 @@ export class Leadership {
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.copyingReplicas = assignment.copyingReplicas ?? []
     this.assignment = assignment
-    this.mustConfirmTransfer = needsConfirmation(previous?.assignment ?? assignment, assignment)
+    this.mustConfirmTransfer = needsLeaderConfirmation(previous?.assignment ?? assignment, assignment)
     this.topicId = assignment.topicId
     this.host = host
     this.options = host.options
@@ -149,6 +144,7 @@ export class Leadership {
     this.parked = previous?.parked ?? new ParkedProduces()
     this.acks = previous?.acks ?? new LeaderAcks(this.effects)
     this.followers = this.followersOf(now, assignment, [])
+    this.flushes.onLeaderOffsets(now, this.logEndOffset, this.durableOffset)
     this.effects.push({ type: 'becameLeader', epoch: this.epoch, epochStartOffset: this.epochStartOffset })
     if (this.mustConfirmTransfer) this.proposeExpansion(now)
     this.advance(now)
@@ -191,6 +187,17 @@ export class Leadership {
     return preferred !== undefined && (preferred.inMaximalIsr || this.isAboutToJoin(now, preferred))
   }
 
+  /** Null unless the followers could commit the records of the leader's running flush without it. */
+  flushTimes(now: Millis): FlushTimes | null {
+    return this.canFollowersCommitFlush() ? this.flushes.timesAt(now) : null
+  }
+
+  /** One of them must be able to lead. The others may be excluded brokers outside the ISR, which the next leader admits at once. */
+  private canFollowersCommitFlush(): boolean {
+    const ahead = this.followers.filter((follower) => follower.logEndOffset >= this.flushes.goalOffset && this.isEligible(follower))
+    return ahead.length >= this.effectiveMinIsr && ahead.some((follower) => follower.inIsr)
+  }
+
   follower(brokerId: NodeId): FollowerProgress | undefined {
     for (const follower of this.followers) if (follower.brokerId === brokerId) return follower
     return undefined
@@ -203,7 +210,7 @@ export class Leadership {
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.copyingReplicas = assignment.copyingReplicas ?? []
-    this.mustConfirmTransfer ||= needsConfirmation(this.assignment, assignment)
+    this.mustConfirmTransfer ||= needsLeaderConfirmation(this.assignment, assignment)
     this.assignment = assignment
     this.backOffUntil = NEVER
     for (const follower of this.followers) if (this.hasLeft(follower, assignment)) follower.left()
@@ -255,6 +262,7 @@ export class Leadership {
   onDurable(now: Millis, durableOffset: Offset): void {
     assert(durableOffset <= this.logEndOffset, 'the durable offset is beyond the end of the log')
     this.durableOffset = durableOffset
+    this.flushes.onLeaderOffsets(now, this.logEndOffset, durableOffset)
     this.advance(now)
   }
 
@@ -353,6 +361,7 @@ export class Leadership {
   /** Advances the replicated offset and the high watermark as far as possible, and completes the produce requests that they cover. */
   private advance(now: Millis): void {
     this.heldBackUntil = NEVER
+    if (this.flushes.awaitsFollowers && this.canFollowersCommitFlush()) this.flushes.onFollowersDone(now)
     const reached = this.replicatedUpTo(now)
     if (reached > this.replicatedOffset) this.advanceReplicatedOffset(now, reached)
     if (reached > this.highWatermark && this.isr.length >= this.effectiveMinIsr) this.advanceHighWatermark(reached)

@@ -3,6 +3,7 @@ import { NEVER, NO_EPOCH, NO_NODE, NO_OFFSET, type Epoch, type Millis, type Node
 import type { Machine, Ticket } from '../../base/machine.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { EffectList } from './effect-list.ts'
+import type { FlushTimes } from './flush-comparison.ts'
 import type { FollowerProgress } from './follower-progress.ts'
 import { Leadership, type LeadershipHost } from './leadership.ts'
 
@@ -315,6 +316,11 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   /** See `Leadership.recordsAtRisk`; 0 unless this broker is the leader. */
   recordsAtRisk(successors: 'running' | 'all'): number {
     return this.state.kind === 'leader' ? this.state.leadership.recordsAtRisk(successors) : 0
+  }
+
+  /** See `Leadership.flushTimes`; null unless this broker is the leader. */
+  flushTimes(now: Millis): FlushTimes | null {
+    return this.state.kind === 'leader' ? this.state.leadership.flushTimes(now) : null
   }
 
   /** Call immediately before an append. Returns NONE, NOT_LEADER_OR_FOLLOWER or, for acks=all, NOT_ENOUGH_REPLICAS. */

@@ -25,13 +25,13 @@ test('each partition of a marker has its own result', async () => {
 
 test('a marker is acknowledged once the ISR has it, and refused below min.insync.replicas', async () => {
   const { world, sendMarker, mark, hosted } = await transactionCluster({ topicConfigs: { 'min.insync.replicas': '2' } })
-  hosted(follower).setDiskSlow(true)
+  hosted(follower).setDiskFull(true)
   await world.clock.advance(600)
   let isAcknowledged = false
   const written = sendMarker().finally(() => (isAcknowledged = true))
   await world.clock.advance(200)
   assert.deepEqual([isAcknowledged, hosted(leader).log.logEndOffset], [false, 1])
-  hosted(follower).setDiskSlow(false)
+  hosted(follower).setDiskFull(false)
   assert.deepEqual(await world.run(written), [NONE])
   await world.stop(follower)
   assert.equal(await mark(), ErrorCode.NOT_ENOUGH_REPLICAS)

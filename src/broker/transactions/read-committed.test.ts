@@ -80,12 +80,12 @@ test('a long poll in a session waits while the transaction is open, and returns 
 test('a transaction stays unstable until its marker is replicated', async () => {
   const { world, topicId, peer, produce, sendMarker, hosted } = await transactionCluster()
   await produce(transactional('a'))
-  hosted(follower).setDiskSlow(true)
+  hosted(follower).setDiskFull(true)
   await world.clock.advance(600)
   const written = sendMarker({ committed: true })
   await world.until(() => hosted(leader).log.logEndOffset === 2, 100)
   assert.deepEqual((await world.run(fetch(peer, topicId, 0))).seen, { content: [], offsets: [0, 1], aborted: [] })
-  hosted(follower).setDiskSlow(false)
+  hosted(follower).setDiskFull(false)
   await world.run(written)
   assert.deepEqual((await world.run(fetch(peer, topicId, 0))).seen.content, ['a', 'marker'])
   // Both replicas have released the completed transaction, so it does not hold back an earlier high watermark either.

@@ -156,7 +156,8 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does:
       'A log directory counts as slow after three consecutive fsync probes take this long, even if no producer waits for fsyncs. Its broker is then ' +
-      '[demoted](failover.md#a-broker-is-degraded), unless its peers are slow too. 0 disables all measurements of the disks.',
+      '[demoted](failover.md#a-broker-is-degraded), unless its peers are slow too. A replica whose fsync [stalls](failover.md#a-disk-stalls) ' +
+      'for this long leaves the ISR. 0 disables both, and all measurements of the disks.',
   }),
   boolean('odradek.link.check.enable', true, 'low', {
     does: 'Whether this broker reports the brokers that it cannot reach, so that the controller moves leadership to reachable replicas.',

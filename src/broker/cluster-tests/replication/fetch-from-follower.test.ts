@@ -41,7 +41,7 @@ async function cluster(seed: number, properties: Readonly<Record<string, string>
 }
 
 function pauseFetching(world: ClusterWorld, id: NodeId, isPaused: boolean): void {
-  for (const partition of world.node(id).incarnation?.broker.partitions ?? []) partition.setDiskSlow(isPaused)
+  for (const partition of world.node(id).incarnation?.broker.partitions ?? []) partition.setDiskFull(isPaused)
 }
 
 test('the leader redirects a consumer to the follower in its rack without waiting, and serves every other consumer', async () => {

@@ -38,7 +38,7 @@ export function beginSlowFault(
   }
 }
 
-function isMetadata(path: string): boolean {
+export function isMetadata(path: string): boolean {
   return path.includes(metadataTopic)
 }
 
@@ -50,7 +50,8 @@ export function starveNode(world: ClusterWorld, prng: Prng, id: NodeId, pauseMs:
   return starve(world.clock, prng, threads, pauseMs, { disk: node.disk, appenderOf })
 }
 
-function slowDisk(world: ClusterWorld, id: NodeId, delayMs: (path: string) => Millis): () => void {
+/** Returns the function that ends the fault. */
+export function slowDisk(world: ClusterWorld, id: NodeId, delayMs: (path: string) => Millis): () => void {
   const node = world.node(id)
   node.disk.slowSyncs = slowSyncs((path) => node.incarnation?.threads[isMetadata(path) ? 'controller' : 'broker'], delayMs)
   return () => (node.disk.slowSyncs = null)
