@@ -52,6 +52,12 @@ export const workloads = {
   },
   partial: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run default clients through one lasting partial network fault' },
   slow: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run default clients on slow disks, links or CPUs, and fail a node' },
+  'stalled-disks': { module: 'leader-changes/stalled-disks', summary: 'stall the disks of several brokers, or slow down all of them' },
+  'planned-work': {
+    module: 'leader-changes/planned-work',
+    shrinks: 'steps',
+    summary: 'write with acks=1 through moves, restarts, drains and preferred elections',
+  },
   repair: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'lose brokers for good, with replica repair and balancing on' },
   mirroring: { module: 'mirroring/run-seed', summary: 'run two clusters through mirroring, switches and failbacks' },
   'tiered-storage': { module: 'tiered-storage/run-seed', summary: 'tier a topic to a faulty store, and restore it into a new cluster' },

@@ -9,6 +9,8 @@ import { runSeed as runBackupTimer } from '../../../src/sim/backup-timer/run-see
 import { runSeed as runTransactionLoss } from '../../../src/sim/transaction-loss/run-seed.ts'
 import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
 import { simulateJournal } from '../../../src/sim/journal/simulate-journal.ts'
+import { runSeed as runPlannedWork } from '../../../src/sim/leader-changes/planned-work.ts'
+import { runSeed as runStalledDisks } from '../../../src/sim/leader-changes/stalled-disks.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
 import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
 import { simulateQuorumPowerLoss } from '../../../src/sim/quorum-power-loss.ts'
@@ -71,6 +73,8 @@ const simulations = {
     return findingOfSeed(result)
   },
   'share-delays': async (seed, overrides) => findingOfSeed(await runDelays(seed, { overrides })),
+  'planned-work': async (seed, overrides) => findingOfSeed(await runPlannedWork(seed, { overrides })),
+  'stalled-disks': async (seed, overrides) => findingOfSeed(await runStalledDisks(seed, { overrides })),
   'client conditions': async (seed, overrides) => findingOfSeed(await runCondition(seed, { overrides })),
   mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
   'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),

@@ -10,6 +10,7 @@ import { electionMutants } from './mutants/elections.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
+import { leaderChangeMutants } from './mutants/leader-changes.mjs'
 import { mirroringMutants } from './mutants/mirroring.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
 import { repairMutants } from './mutants/repair.mjs'
@@ -42,6 +43,7 @@ const of = (subject, mutants) => mutants.map((mutant) => ({ subject, ...mutant }
 /** @type {readonly Mutant[]} */
 export const mutants = [
   ...of('Replication', [...replicationMutants, ...eligibleMutants]),
+  ...of('Leader changes', leaderChangeMutants),
   ...of('Elections', electionMutants),
   ...of('Quorum', quorumMutants),
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),

@@ -136,6 +136,16 @@ if (delaySeeds > 0) {
   })
 }
 
+// In the integration tier, src/sim/leader-changes/simulation.test.ts runs the only seeds.
+const leaderChangeSeeds = 4 * Math.floor(seeds / 16)
+for (const workload of leaderChangeSeeds > 0 ? ['stalled-disks', 'planned-work'] : []) {
+  test(`${leaderChangeSeeds} clusters keep their records and serve writes under ${workload}`, async (t) => {
+    const { status, out } = await simulate('--workload', workload, '--seeds', String(leaderChangeSeeds))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 // In the integration tier, src/sim/combined/queues/simulation.test.ts runs the only seeds.
 for (const [quorum, count] of [
   ['kraft', 8 * Math.floor(seeds / 16)],

@@ -138,7 +138,7 @@ export const clusterMutants = [
     edits: [
       {
         file: 'broker/coordinators/leader-confirmation.ts',
-        find: 'if (hasLease && missing.length < minIsr && missing.length < followers.length)',
+        find: 'if (hasLease && missing.length < committingMin && missing.length < followers.length)',
         replace: 'if (hasLease)',
       },
     ],

@@ -92,12 +92,12 @@ export const durableMutants = [
     edits: [
       {
         file: 'broker/replicas/hosted-partition.ts',
-        find: '    if (this.isPaused) this.deps.unfollow(this)\n',
-        replace: '    if (this.isPaused) return\n',
+        find: '    if (isDiskFull) this.deps.unfollow(this)\n',
+        replace: '    if (isDiskFull) return\n',
       },
       {
         file: 'broker/replicas/hosted-partition.ts',
-        find: 'if (effect.leader < 0 || this.isPaused || this.isCorrupt)',
+        find: 'if (effect.leader < 0 || this.isDiskFull || this.isCorrupt)',
         replace: 'if (effect.leader < 0 || this.isCorrupt)',
       },
     ],

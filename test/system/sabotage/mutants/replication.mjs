@@ -128,8 +128,8 @@ export const replicationMutants = [
     edits: [
       {
         file: leadership,
-        find: 'if (follower.logEndOffset < this.highWatermark || follower.logEndOffset < this.epochStartOffset) return false',
-        replace: 'if (follower.logEndOffset < this.highWatermark) return false',
+        find: 'if (follower.logEndOffset < this.replicatedOffset || follower.logEndOffset < this.epochStartOffset) return false',
+        replace: 'if (follower.logEndOffset < this.replicatedOffset) return false',
       },
     ],
     detectors: [replication(500), replication(500, doubleFailovers)],
@@ -141,7 +141,7 @@ export const replicationMutants = [
     edits: [
       {
         file: leadership,
-        find: 'if (follower.logEndOffset < this.highWatermark || follower.logEndOffset < this.epochStartOffset) return false',
+        find: 'if (follower.logEndOffset < this.replicatedOffset || follower.logEndOffset < this.epochStartOffset) return false',
         replace: 'if (follower.logEndOffset < 0) return false',
       },
     ],
@@ -216,7 +216,13 @@ export const replicationMutants = [
     name: 'the high watermark advances while the ISR is below min.insync.replicas',
     history: 'KIP-966: records on a single replica count as committed, and that replica then loses them',
     rule: 'REP-6',
-    edits: [{ file: leadership, find: 'if (this.isr.length < this.effectiveMinIsr) return\n', replace: '' }],
+    edits: [
+      {
+        file: leadership,
+        find: ' && this.isr.length >= this.effectiveMinIsr) this.advanceHighWatermark',
+        replace: ') this.advanceHighWatermark',
+      },
+    ],
     detectors: [replication(200)],
   },
   {

@@ -1,0 +1,190 @@
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
+import { drainLeaders } from '../../admin/nodes.ts'
+import { electPreferredLeaders, reassign } from '../../admin/rebalance/reassignments.ts'
+import { unreachable } from '../../base/assert.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { PartitionImage } from '../../metadata/partition-image.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { prngFor, sleep } from '../campaign/clients/client.ts'
+import { eventually } from '../combined/context.ts'
+import type { RunReport, RunTracker } from '../scenario/run-tracker.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
+import { checkRule } from '../violation.ts'
+import type { Writer } from './writer.ts'
+import { topic, WrittenCluster } from './written-cluster.ts'
+
+const stepKinds = ['move', 'removeLeader', 'restart', 'hastyRestart', 'maintenance', 'drain'] as const
+type Step = (typeof stepKinds)[number]
+
+export interface PlannedWorkOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly steps: readonly Step[]
+  readonly replicationFactor: number
+  readonly minIsr: number
+  readonly isDurable: boolean
+  /** Between brokers. Clients are closer, so the leader always has acknowledged records that its followers lack. */
+  readonly replicationDelayMs: Millis
+  /** Small fetches make a short backlog last. */
+  readonly fetchBytes: number
+}
+
+const nodes = 4
+const partitionCount = 2
+
+function drawOptions(seed: number, overrides: Partial<PlannedWorkOptions>): PlannedWorkOptions {
+  const prng = prngFor(seed, 'planned work')
+  return {
+    seed,
+    quorum: 'kraft',
+    steps: Array.from({ length: 4 }, () => prng.pick(stepKinds)),
+    replicationFactor: prng.between(1, 3),
+    minIsr: prng.pick([1, 2, 2]),
+    isDurable: prng.chance(0.5),
+    replicationDelayMs: prng.pick([2, 10, 25]),
+    fetchBytes: prng.pick([1_024, 1_048_576]),
+    ...overrides,
+  }
+}
+
+/** Checks REP-18: planned work without a failure loses no record with acks=1, and a move refuses no write with acks=all. */
+class PlannedWorkRun {
+  readonly tracker: RunTracker
+  private readonly options: PlannedWorkOptions
+  private readonly cluster: WrittenCluster
+  private readonly admin: AdminClient
+  private strictWriters: readonly Writer[] = []
+
+  constructor(options: PlannedWorkOptions) {
+    const { seed, quorum, fetchBytes, replicationDelayMs } = options
+    this.options = options
+    this.cluster = new WrittenCluster({
+      seed,
+      quorum,
+      nodes,
+      properties: { 'replica.fetch.max.bytes': String(fetchBytes) },
+    })
+    const { world, tracker, prng } = this.cluster
+    this.tracker = tracker
+    this.admin = world.admin()
+    // The last node is slower than the metadata quorum, so an election can overtake its fetches.
+    const slowPlace = world.placeOf(nodes)
+    const places = world.brokerIds.map((id) => world.placeOf(id))
+    world.network.delayOf = (from, to) => {
+      if (from === to || !places.includes(from) || !places.includes(to)) return 1
+      return from === slowPlace || to === slowPlace ? replicationDelayMs : prng.between(1, 3)
+    }
+  }
+
+  run(): Promise<RunReport> {
+    return this.cluster.run('REP-18', () => this.runSteps())
+  }
+
+  private async runSteps(): Promise<void> {
+    const { cluster, options } = this
+    const assignment = Array.from({ length: partitionCount }, () => cluster.pickBrokers(options.replicationFactor))
+    await cluster.createTopic(assignment, {
+      'min.insync.replicas': String(options.minIsr),
+      ...(options.isDurable && { 'flush.messages': '1' }),
+    })
+    cluster.startWriters({ acks: 1, pauseMsMax: 12 })
+    this.strictWriters = cluster.startWriters({ acks: -1, pauseMsMax: 200 })
+    for (const step of options.steps) {
+      await sleep(cluster.world, cluster.prng.between(100, 500))
+      this.tracker.onStep(step)
+      await this.runStep(step, cluster.prng.pick(cluster.partitions))
+      await cluster.untilInSync()
+      await electPreferredLeaders(
+        this.admin,
+        this.strictWriters.map((it) => it.at),
+      )
+    }
+  }
+
+  private runStep(step: Step, partition: PartitionImage): Promise<void> {
+    const { leader, replicas } = partition
+    const followers = replicas.filter((id) => id !== leader)
+    switch (step) {
+      case 'move':
+        return this.moveTo(partition, this.cluster.pickBrokers(this.options.replicationFactor))
+      case 'removeLeader':
+        return this.removeLeader(partition, followers)
+      case 'restart':
+        return this.restartInTurn([...followers, leader], () => this.cluster.untilInSync())
+      case 'hastyRestart':
+        return this.restartHastily(leader, followers)
+      case 'maintenance':
+        return this.maintain(leader)
+      case 'drain':
+        return this.drain(partition, followers)
+      default:
+        return unreachable(step)
+    }
+  }
+
+  private async moveTo({ partition }: PartitionImage, to: readonly NodeId[]): Promise<void> {
+    const { cluster } = this
+    const writer = this.strictWriters[partition]
+    // A broker may learn of the last ISR expansion later than the controller.
+    await sleep(cluster.world, 200)
+    writer?.errors.clear()
+    const [error] = (await reassign(this.admin, [{ topic, partition, to }])).values()
+    if (error !== undefined) throw error
+    await eventually(cluster.world, 'REP-15', () => (cluster.partitions[partition]?.replicas.join() === to.join() ? null : 'the move runs'))
+    await cluster.untilInSync()
+    checkRule(writer?.errors.has(ErrorCode.NOT_ENOUGH_REPLICAS) !== true, 'REP-18', () => `the move to ${to.join()} refused acks=all`)
+  }
+
+  private async removeLeader(partition: PartitionImage, followers: readonly NodeId[]): Promise<void> {
+    if (followers.length === 0) return
+    await this.moveTo(partition, followers)
+    await this.moveTo(partition, partition.replicas)
+  }
+
+  private async restartInTurn(ids: readonly NodeId[], untilNextMayStop: () => Promise<void>): Promise<void> {
+    for (const id of ids) {
+      await this.restart(id)
+      await untilNextMayStop()
+    }
+  }
+
+  /** Stops the leader while a follower is still catching up. */
+  private async restartHastily(leader: NodeId, [follower]: readonly NodeId[]): Promise<void> {
+    if (follower === undefined) return
+    await this.restartInTurn([follower, leader], () => sleep(this.cluster.world, 100))
+  }
+
+  private async restart(id: NodeId): Promise<void> {
+    const { world, prng } = this.cluster
+    const node = world.node(id)
+    if (node.incarnation === null) return
+    await world.stopRoles(id, node.incarnation)
+    world.kill(id)
+    await sleep(world, prng.between(100, 1_500))
+    const incarnation = world.start(id)
+    await eventually(world, 'REP-15', () => (incarnation.started ? null : `node ${id} has not started`))
+  }
+
+  private async maintain(id: NodeId): Promise<void> {
+    const { admin } = this
+    await startMaintenance(admin, await readHealthState(admin), id)
+    await endMaintenance(admin, await readHealthState(admin), id)
+  }
+
+  /** As `odradek node drain` does without `--hold`. */
+  private async drain({ partition, leader, replicas }: PartitionImage, followers: readonly NodeId[]): Promise<void> {
+    if (followers.length === 0) return
+    const next = this.cluster.prng.pick(followers)
+    const to = [next, ...replicas.filter((id) => id !== next)]
+    await drainLeaders(this.admin, leader, [{ topic, partition, from: replicas, to, bytes: 0 }])
+  }
+}
+
+/** Runs one cluster through planned changes of its leaders. */
+export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<PlannedWorkOptions> } = {}): Promise<SeedResult> {
+  const options = drawOptions(seed, overrides)
+  const explained = `Producers write with acks=1 and acks=all, and nothing fails. The steps: ${options.steps.join(', ')}.`
+  return resultOf(new PlannedWorkRun(options), { options: JSON.stringify(options), explained })
+}

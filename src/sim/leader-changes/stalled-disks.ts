@@ -1,0 +1,161 @@
+import { unreachable } from '../../base/assert.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { PartitionImage } from '../../metadata/partition-image.ts'
+import { prngFor, sleep } from '../campaign/clients/client.ts'
+import { isMetadata, slowDisk } from '../campaign/slow/fault.ts'
+import { eventually } from '../combined/context.ts'
+import type { RunReport, RunTracker } from '../scenario/run-tracker.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
+import { checkRule } from '../violation.ts'
+import { voterCount, WrittenCluster } from './written-cluster.ts'
+
+/**
+ * - `several`: the disks of several nodes stall. One of them may hold the active controller's metadata log.
+ * - `afterDemotion`: one disk stalls while another broker is demoted for its slow appends.
+ * - `allSlow`: every fsync of a partition takes seconds, on all nodes.
+ */
+const faults = ['several', 'several', 'afterDemotion', 'allSlow'] as const
+
+export interface StalledDisksOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly fault: (typeof faults)[number]
+  readonly nodes: number
+  readonly replicationFactor: number
+  readonly minIsr: number
+  readonly isDemotionEnabled: boolean
+}
+
+const partitionCount = 6
+const stallMs: Millis = 20_000
+/** The longest pause of a partition with one stalled replica, if two others are in its ISR. */
+const pauseMsMax: Millis = 5_000
+/** Otherwise the partition may also wait for `replica.lag.time.max.ms`. */
+const laggingPauseMsMax: Millis = pauseMsMax + 10_000
+const allSlowMs: Millis = 90_000
+
+function drawOptions(seed: number, overrides: Partial<StalledDisksOptions>): StalledDisksOptions {
+  const prng = prngFor(seed, 'stalled disks')
+  const { fault = prng.pick(faults), nodes = prng.between(4, 6) } = overrides
+  return {
+    seed,
+    quorum: 'kraft',
+    fault,
+    nodes,
+    replicationFactor: prng.pick([3, 3, 4]),
+    minIsr: prng.pick([1, 2, 2]),
+    isDemotionEnabled: fault === 'afterDemotion' || prng.chance(0.7),
+    ...overrides,
+  }
+}
+
+/** Checks LIVE-6 and LIVE-7 on a durable topic, and that no record with acks=all is lost. */
+class StalledDisksRun {
+  readonly tracker: RunTracker
+  private readonly options: StalledDisksOptions
+  private readonly cluster: WrittenCluster
+
+  constructor(options: StalledDisksOptions) {
+    const { seed, quorum, nodes, isDemotionEnabled } = options
+    const properties = { 'odradek.broker.demotion.enable': String(isDemotionEnabled) }
+    this.options = options
+    this.cluster = new WrittenCluster({ seed, quorum, nodes, properties, hasThreads: true })
+    this.tracker = this.cluster.tracker
+  }
+
+  run(): Promise<RunReport> {
+    return this.cluster.run('REP-1', () => this.runFault())
+  }
+
+  private async runFault(): Promise<void> {
+    const { cluster } = this
+    const { fault, replicationFactor, minIsr } = this.options
+    const assignment = Array.from({ length: partitionCount }, () => cluster.pickBrokers(replicationFactor))
+    await cluster.createTopic(assignment, { 'min.insync.replicas': String(minIsr), 'flush.messages': '1' })
+    cluster.startWriters({ acks: -1, pauseMsMax: 400, ...(fault === 'allSlow' && { timeoutMs: 30_000 }) })
+    await sleep(cluster.world, cluster.prng.between(4_000, 5_000))
+    this.tracker.onStep(fault)
+    switch (fault) {
+      case 'several':
+        return this.stall(this.pickStalled())
+      case 'afterDemotion':
+        return this.stallAfterDemotion()
+      case 'allSlow':
+        return this.slowAll()
+      default:
+        return unreachable(fault)
+    }
+  }
+
+  /** At most one of them is a voter, so the metadata quorum keeps its majority. */
+  private pickStalled(): readonly NodeId[] {
+    const { world, prng } = this.cluster
+    const voter = (prng.chance(0.5) ? world.activeController() : null) ?? prng.between(1, voterCount)
+    const others = world.brokerIds.filter((id) => id > voterCount && id !== voter)
+    return [voter, ...this.cluster.pickBrokers(prng.between(1, Math.max(1, others.length)), others)]
+  }
+
+  private async stallAfterDemotion(): Promise<void> {
+    const { cluster } = this
+    const [demoted = 1, stalled = 2] = cluster.pickBrokers(2, cluster.partitions[0]?.replicas)
+    const node = cluster.world.node(demoted)
+    node.disk.onChange = (action, path) => node.incarnation?.threads.broker.block(action === 'write' && !isMetadata(path) ? 15 : 0)
+    await eventually(cluster.world, 'LIVE-5', () =>
+      cluster.partitions.some((it) => it.isr.includes(demoted)) ? `broker ${demoted} is not demoted` : null,
+    )
+    await this.stall([stalled])
+    node.disk.onChange = () => {}
+  }
+
+  private async stall(ids: readonly NodeId[]): Promise<void> {
+    const { world, writers, partitions } = this.cluster
+    const startedAt = world.clock.mono()
+    const endsAt = startedAt + stallMs
+    this.tracker.eventLog.record('fault', `the disks of nodes ${ids.join(', ')} stall`)
+    const ends = ids.map((id) => slowDisk(world, id, () => Math.max(0, endsAt - world.clock.mono())))
+    const limits = partitions.map((it) => this.pauseLimitOf(it, ids))
+    while (world.clock.mono() < endsAt) {
+      await sleep(world, 100)
+      for (const { at, lastAcknowledgedAt } of writers) {
+        const limitMs = limits[at.partition] ?? Infinity
+        const pauseMs = world.clock.mono() - Math.max(startedAt, lastAcknowledgedAt)
+        checkRule(pauseMs <= limitMs, 'LIVE-6', () => `partition ${at.partition} has acknowledged nothing for ${limitMs / 1000} s`)
+      }
+    }
+    for (const end of ends) end()
+  }
+
+  private pauseLimitOf({ replicas, isr, leader }: PartitionImage, stalled: readonly NodeId[]): Millis {
+    const sound = replicas.filter((id) => !stalled.includes(id))
+    if (sound.length < this.options.minIsr) return Infinity
+    const stalledMembers = isr.filter((id) => stalled.includes(id))
+    const isSpare = stalledMembers.includes(leader) || isr.length > 2
+    return stalledMembers.length === 0 || (stalledMembers.length === 1 && isSpare) ? pauseMsMax : laggingPauseMsMax
+  }
+
+  private async slowAll(): Promise<void> {
+    const { world, prng, writers } = this.cluster
+    const delayMs = prng.pick([2_500, 4_000])
+    const drawDelayMs = (path: string): Millis => (isMetadata(path) ? 0 : prng.between(0.8 * delayMs, delayMs))
+    const ends = world.brokerIds.map((id) => slowDisk(world, id, drawDelayMs))
+    // An fsync that was quick just before the fault can move a leadership once.
+    await sleep(world, allSlowMs / 3)
+    const epochs = this.cluster.partitions.map((it) => it.leaderEpoch)
+    const settledAt = world.clock.mono()
+    await sleep(world, (2 * allSlowMs) / 3)
+    for (const { partition, leaderEpoch, isr } of this.cluster.partitions) {
+      checkRule(leaderEpoch === epochs[partition], 'LIVE-7', () => `the leadership of partition ${partition} keeps moving`)
+      checkRule(isr.length >= this.options.minIsr, 'LIVE-7', () => `partition ${partition} has ISR ${isr.join()}`)
+    }
+    for (const { at, lastAcknowledgedAt } of writers)
+      checkRule(lastAcknowledgedAt > settledAt, 'LIVE-7', () => `partition ${at.partition} acknowledges nothing`)
+    for (const end of ends) end()
+  }
+}
+
+/** Runs one durable cluster through a stall of its disks. */
+export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<StalledDisksOptions> } = {}): Promise<SeedResult> {
+  const options = drawOptions(seed, overrides)
+  const explained = `Producers write with acks=all to a durable topic while fsyncs do not end, or take seconds. The fault: ${options.fault}.`
+  return resultOf(new StalledDisksRun(options), { options: JSON.stringify(options), explained })
+}
