@@ -156,6 +156,7 @@ const pinnedTags = {
   JobRanges: 22_642,
   InterruptedJobs: 22_635,
   TransactionNumber: 23_175,
+  LowestTransactionNumber: 23_177,
   Resent: 23_176,
   Backlog: 22_710,
   GroupProgress: 22_711,

@@ -80,6 +80,7 @@ test('a broker that lacks the latest change of a setting has no vote, unless it 
     agreedLimits(withoutOutdatedVotes(pollOf([1, 2, 3], votes, facts)))
   assert.equal(limitsOf([raised, at(4), at(4)]), null)
   assert.equal(limitsOf([at(4), at(4), raised]), null)
+  assert.equal(withoutOutdatedVotes(pollOf([1], [raised, at(4)])).votes.get(2), 'silent')
   assert.equal(limitsOf([raised, at(4), at(4)], { isDiskFull: true }), null)
   assert.equal(limitsOf([raised, at(4), at(4)], { hasSession: false }), null)
   assert.deepEqual(limitsOf([raised, at(5), at(5)]), right)

@@ -69,6 +69,7 @@ export function withoutOutdatedVotes(poll: Poll): Poll {
   // Without a controller, no broker can catch up.
   if (poll.isDiskFull && !poll.hasSession) return poll
   const latestChange = Math.max(...allVotes(poll).map((vote) => vote.configOffset))
+  // Stryker disable next-line ConditionalExpression: a string has no offset, so the comparison is false for it too.
   const isOutdated = (vote: Vote): boolean => typeof vote === 'object' && vote.metadataOffset < latestChange
   return { ...poll, votes: new Map(Array.from(poll.votes, ([id, vote]) => [id, isOutdated(vote) ? 'silent' : vote])) }
 }
