@@ -90,6 +90,15 @@ for (const [reason, configs, properties] of [
   })
 }
 
+test('a follower whose disk has stalled stays if the ISR needs it', async () => {
+  const { world, produce } = await cluster(2, { 'flush.messages': '1', 'min.insync.replicas': '3' })
+  await produce()
+  const before = world.partition('t', 0)
+  stall(world, (world.leaderOf('t', 0) % 3) + 1, 8_000)
+  assert.ok((await produce()) >= 8_000)
+  assert.equal(world.partition('t', 0), before)
+})
+
 test('without flush.messages, no write waits for a stalled fsync', async () => {
   const { world, produce } = await cluster(2, {})
   await produce()

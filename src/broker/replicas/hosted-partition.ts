@@ -512,9 +512,9 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Calls `done` when `lastOffset` may be acknowledged with acks=1: after the leader's fsync, if one is due, and as `LeaderAcks` allows. */
-  awaitLeaderAck(lastOffset: Offset, done: ProduceDone): void {
+  awaitLeaderAck(lastOffset: Offset, deadline: Millis, done: ProduceDone): void {
     this.groupCommit.await(lastOffset + 1, (isDurable) => {
-      if (isDurable) this.step({ type: 'acknowledge', ticket: this.ticketFor(done), lastOffset })
+      if (isDurable) this.step({ type: 'acknowledge', ticket: this.ticketFor(done), lastOffset, deadline })
       else done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     })
   }

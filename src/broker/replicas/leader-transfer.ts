@@ -65,7 +65,7 @@ export class LeaderTransfer {
     if (first === undefined) return
     const records = atRisk.reduce((sum, it) => sum + it.replica.recordsAtRisk('all'), 0)
     const message =
-      `Shutting down although other replicas lack up to ${records} records that were acknowledged with acks=1, in ${atRisk.length} ` +
+      `Shutting down although other replicas lack up to ${records} records that may have been acknowledged with acks=1, in ${atRisk.length} ` +
       `partitions such as ${first.name}. They are lost if such a replica becomes leader. Start this broker before those that are down.`
     this.context.ports.log.write('warn', 'shutdown-unreplicated', message, { partitions: atRisk.length, records })
   }

@@ -12,10 +12,13 @@ import type { PartitionEffect } from './partition-replica.ts'
 export class LeaderAcks {
   /** The end of the records that this leader has acknowledged with acks=1. */
   acknowledgedOffset: Offset = 0
+  /** The log's end when this broker became the leader. An earlier leader or process may have acknowledged all of it. */
+  readonly inheritedOffset: Offset
   private readonly effects: EffectList<PartitionEffect>
   private readonly parked = new ParkedProduces()
 
-  constructor(effects: EffectList<PartitionEffect>) {
+  constructor(effects: EffectList<PartitionEffect>, inheritedOffset: Offset) {
+    this.inheritedOffset = inheritedOffset
     this.effects = effects
   }
 

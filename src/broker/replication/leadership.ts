@@ -142,7 +142,7 @@ export class Leadership {
     this.options = host.options
     this.effects = host.effects
     this.parked = previous?.parked ?? new ParkedProduces()
-    this.acks = previous?.acks ?? new LeaderAcks(this.effects)
+    this.acks = previous?.acks ?? new LeaderAcks(this.effects, this.logEndOffset)
     this.followers = this.followersOf(now, assignment, [])
     this.flushes.onLeaderOffsets(now, this.logEndOffset, this.durableOffset)
     this.effects.push({ type: 'becameLeader', epoch: this.epoch, epochStartOffset: this.epochStartOffset })
@@ -175,7 +175,7 @@ export class Leadership {
     const mayLead = (follower: FollowerProgress): boolean =>
       follower.inMaximalIsr || (isBelowMinimum && (successors === 'all' || this.options.brokers.isEligibleForIsr(follower.brokerId, -1)))
     const ends = this.followers.filter(mayLead).map((follower) => Math.max(follower.logEndOffset, this.highWatermark))
-    return Math.max(0, this.acks.acknowledgedOffset - Math.min(...ends))
+    return Math.max(0, Math.max(this.acks.acknowledgedOffset, this.acks.inheritedOffset) - Math.min(...ends))
   }
 
   /** Whether planned work may elect another leader soon: a reassignment, a drain, a controlled shutdown or a preferred election. */
@@ -184,7 +184,9 @@ export class Leadership {
     const { replicas, removingReplicas } = this.assignment
     if (removingReplicas.includes(brokerId) || brokers.isLeaving()) return true
     const preferred = this.follower(replicas[0] ?? brokerId)
-    return preferred !== undefined && (preferred.inMaximalIsr || this.isAboutToJoin(now, preferred))
+    // A demoted broker is not elected, and waiting for it would undo the demotion.
+    if (preferred === undefined || brokers.isExcluded(preferred.brokerId)) return false
+    return preferred.inMaximalIsr || this.isAboutToJoin(now, preferred)
   }
 
   /** Null unless the followers could commit the records of the leader's running flush without it. */
@@ -278,10 +280,10 @@ export class Leadership {
     else this.parked.park(ticket, lastOffset + 1, deadline)
   }
 
-  /** Handles an acks=1 request whose records are durable on the leader. It has no timeout, as in Kafka. */
-  acknowledge(now: Millis, ticket: Ticket, lastOffset: Offset): void {
+  /** Handles an acks=1 request whose records are durable on the leader. It succeeds by `deadline`, so that the client does not retry it. */
+  acknowledge(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
     const mustWait = lastOffset >= this.replicatedOffset && this.expectsTransfer(now) && !this.hasFailedMember(now)
-    if (mustWait) this.acks.delay(ticket, lastOffset + 1, now + this.options.replicaLagTimeMaxMs)
+    if (mustWait) this.acks.delay(ticket, lastOffset + 1, Math.min(deadline, now + this.options.replicaLagTimeMaxMs))
     else this.acks.acknowledge(ticket, lastOffset + 1)
   }
 

@@ -28,6 +28,7 @@ function assignment(changes: Partial<PartitionAssignment> = {}): PartitionAssign
 
 class Fixture {
   readonly ineligible = new Set<number>()
+  readonly excluded = new Set<number>()
   readonly brokerEpochs = new Map<number, number>()
   readonly replica: PartitionReplica
   readonly kafkaBrokers = new Set<number>()
@@ -38,7 +39,7 @@ class Fixture {
       openingMs: () => openingMs,
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
-      isExcluded: () => false,
+      isExcluded: (id: number) => this.excluded.has(id),
       isLeaving: () => this.isLeaving,
       isKafka: (id: number) => this.kafkaBrokers.has(id),
     }
@@ -454,7 +455,10 @@ test('a follower that may still be opening its replicas stays in the ISR until t
 
 const append = (logEndOffset: number): PartitionInput => ({ type: 'appended', logEndOffset })
 /** An acks=1 request for the record before `end`. Its ticket is `end`. */
-const acksOne = (end: number): PartitionInput[] => [append(end), { type: 'acknowledge', ticket: end, lastOffset: end - 1 }]
+const acksOne = (end: number, deadline = Infinity): PartitionInput[] => [
+  append(end),
+  { type: 'acknowledge', ticket: end, lastOffset: end - 1, deadline },
+]
 const acknowledged = (effects: readonly PartitionEffect[]): number[] =>
   only(effects, 'produceDone').flatMap((it) => (it.error === ErrorCode.NONE ? it.ticket : []))
 const proposed = (effects: readonly PartitionEffect[]): number[][] => only(effects, 'proposeIsr').map((it) => it.isr.map((m) => m.brokerId))
@@ -498,6 +502,18 @@ test('acks=1 does not wait while the preferred replica is far behind, and that r
   const later = [...fixture.step(701, ...acksOne(22)), ...fixture.fetch(702, 3, 22)]
   assert.deepEqual([acknowledged(later), proposed(later)], [[], []])
   assert.deepEqual(proposed(fixture.fetch(703, 2, 21)), [[1, 3, 2]])
+})
+
+test('acks=1 does not wait for a preferred replica that is demoted', () => {
+  const fixture = new Fixture({ replicas: [2, 1], isr: [2, 1] })
+  fixture.excluded.add(2)
+  assert.deepEqual(acknowledged(fixture.step(1, ...acksOne(11))), [11])
+})
+
+test("a delayed write with acks=1 succeeds at its request's deadline", () => {
+  const fixture = new Fixture({ replicas: [2, 1, 3] })
+  assert.deepEqual(acknowledged(fixture.step(1, ...acksOne(11, 300))), [])
+  assert.deepEqual(acknowledged(fixture.replica.wake(300)), [11])
 })
 
 test('a follower that fails while no controller can remove it delays acks=1 once, for the maximum lag', () => {

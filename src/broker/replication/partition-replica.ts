@@ -102,7 +102,7 @@ export type PartitionInput =
   /** An acks=all produce request waits for its records, which end at `lastOffset` in the local log, to be committed. */
   | { readonly type: 'produce'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
   /** An acks=1 produce request has its records, which end at `lastOffset`, durable in the local log. */
-  | { readonly type: 'acknowledge'; readonly ticket: Ticket; readonly lastOffset: Offset }
+  | { readonly type: 'acknowledge'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
   /**
    * A replica fetched, which acknowledges all records below `fetchOffset`. Send this only if `fetchError` returned NONE and the log found
    * no diverging epoch. A fetch is ignored if it has another leader epoch, a stale broker epoch, an offset beyond the log end, or comes
@@ -214,7 +214,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         this.onProduce(now, input.ticket, input.lastOffset, input.deadline)
         break
       case 'acknowledge':
-        this.onAcknowledge(now, input.ticket, input.lastOffset)
+        this.onAcknowledge(now, input.ticket, input.lastOffset, input.deadline)
         break
       case 'appended':
         this.onAppended(now, input.logEndOffset, input.durableOffset ?? input.logEndOffset)
@@ -442,8 +442,8 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     else this.effects.push({ type: 'produceDone', ticket, error: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
 
-  private onAcknowledge(now: Millis, ticket: Ticket, lastOffset: Offset): void {
-    if (this.state.kind === 'leader') this.state.leadership.acknowledge(now, ticket, lastOffset)
+  private onAcknowledge(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
+    if (this.state.kind === 'leader') this.state.leadership.acknowledge(now, ticket, lastOffset, deadline)
     else this.effects.push({ type: 'produceDone', ticket, error: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
 

@@ -454,10 +454,13 @@ class ProduceOperation implements BatchSource {
     })
   }
 
-  /** There is no timeout, as in Kafka, where the flush that `flush.messages` requires is part of the append. */
+  /**
+   * The flush that `flush.messages` requires has no timeout, as in Kafka, where it is part of the append. A wait for the followers ends
+   * after half of the request's timeout, because clients give up when all of it has passed.
+   */
   private awaitLeaderAck(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
     this.unfinished += 1
-    partition.awaitLeaderAck(lastOffset, (error) => {
+    partition.awaitLeaderAck(lastOffset, this.deadline - Math.max(0, this.request.timeoutMs) / 2, (error) => {
       setResult(error === ErrorCode.NONE ? result : this.refusedWithHint(partition, error))
       this.oneFinished()
     })

@@ -16,6 +16,33 @@ const roundTrip = 'As in Kafka, the successor lacked the records of the last rep
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const leaderChangeMutants = [
   {
+    name: 'a shutdown ignores the records of earlier leaders',
+    history: 'A leader that had restarted was stopped again, and 8 of 200 records remained',
+    rule: 'REP-18',
+    edits: [
+      {
+        file: leadership,
+        find: 'Math.max(this.acks.acknowledgedOffset, this.acks.inheritedOffset)',
+        replace: 'this.acks.acknowledgedOffset',
+      },
+    ],
+    detectors: [shutdownTest],
+  },
+  {
+    name: 'a drain does not wait for the backlog of a follower',
+    history: 'A follower stays in the ISR for seconds while it is behind',
+    rule: 'REP-18',
+    edits: [{ file: 'broker/replicas/leader-transfer.ts', find: 'if (!replica.isReadyForTransfer) return false', replace: 'void replica' }],
+    detectors: [shutdownTest],
+  },
+  {
+    name: 'a stalled follower counts itself among the members that stay',
+    history: 'Its withdrawal would take the ISR below the minimum',
+    rule: 'LIVE-3',
+    edits: [{ file: 'broker/fitness/stalled-replicas.ts', find: 'id !== config.nodeId && ', replace: '' }],
+    detectors: [{ test: 'broker/fitness/stalled-replicas.test.ts' }],
+  },
+  {
     name: 'below the minimum ISR, a follower joins at the stale high watermark',
     history: 'Release 0.7.0 kept 5 of 6,000 records with acks=1 in a rolling restart',
     rule: 'REP-18',
@@ -53,7 +80,13 @@ export const leaderChangeMutants = [
     name: 'a leader acknowledges acks=1 alone although the preferred replica is in sync',
     history: roundTrip,
     rule: 'REP-18',
-    edits: [{ file: leadership, find: 'return preferred !== undefined && (', replace: 'return preferred === null && (' }],
+    edits: [
+      {
+        file: leadership,
+        find: 'if (preferred === undefined || brokers.isExcluded(preferred.brokerId)) return false',
+        replace: 'return false',
+      },
+    ],
     detectors: [plannedWork('restart')],
   },
   {
