@@ -320,9 +320,13 @@ export const logEvents = {
       'A transaction cannot complete because a partition does not accept its marker. Restore its leader and ISR.',
     'transaction-marker-fenced': 'A partition rejected a transaction marker because it has seen a newer coordinator or producer epoch.',
     'transactional-id-recovered':
-      'The coordinator fenced all producers of a transactional id, because [its log may have lost records](guarantees.md#transactions-after-a-loss).',
+      'The coordinator tries to fence all producers of a transactional id, because [its log may have lost records](guarantees.md#transactions-after-a-loss). The attempt of a replaced coordinator has no effect.',
     'forgotten-transaction-aborted':
-      'A partition leader aborted an open transaction that [no coordinator knows any more](guarantees.md#transactions-after-a-loss).',
+      'A partition leader aborted an open transaction that [no coordinator can end](guarantees.md#transactions-after-a-loss).',
+    'open-transaction-unchecked':
+      'A partition leader cannot check whether an open transaction is [forgotten](guarantees.md#transactions-after-a-loss). A partition of `__transaction_state` is offline or loading, or its leader is unreachable, is Kafka or denies the request.',
+    'unknown-producer-fenced':
+      'The coordinator fenced a producer whose transactional id has expired or [was lost](guarantees.md#transactions-after-a-loss). The application must create a new producer.',
     'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
     'unknown-share-state-record': '`__share_group_state` contains a record in an unsupported format, which is skipped.',
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',

@@ -368,7 +368,10 @@ export const apis = {
   restoreSettings: api(restoreSettingsRequest, restoreSettingsResponse, 'controller', betweenNodes),
   updateBucketOwnership: api(updateBucketOwnershipRequest, updateBucketOwnershipResponse, 'controller', betweenNodes),
   resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
-  moveTransactions: api(moveTransactionsRequest, moveTransactionsResponse, 'broker', altersCluster),
+  moveTransactions: api(moveTransactionsRequest, moveTransactionsResponse, 'broker', {
+    admin: conditional('ALTER', 'Cluster', 'For the whole request.'),
+    cluster: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, for a request that only lists transactions.'),
+  }),
   syncRedirect: api(syncRedirectRequest, syncRedirectResponse, 'broker', altersCluster),
   callSchemaRegistry: withRules(callSchemaRegistryApi, {
     topic: conditional(

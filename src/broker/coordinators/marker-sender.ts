@@ -311,7 +311,7 @@ export class MarkerSender implements Sleeper {
       'warn',
       'transaction-marker-fenced',
       `Partition ${marker.name} refused ${idOf(marker.source)}'s transaction marker with error INVALID_PRODUCER_EPOCH, because it may end a ` +
-        'later transaction. Aborting any open transaction of that producer.',
+        'later transaction. Unless another broker has become the coordinator, any open transaction of that producer will be aborted.',
     )
     this.acknowledge(marker)
   }

@@ -339,7 +339,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
 
   /** @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError */
   private decodeBatch(header: BatchHeader, bytes: Buffer, at: number): readonly TransactionRecord[] {
-    const batch = { leaderEpoch: header.leaderEpoch, baseOffset: header.baseOffset }
+    const batch = { leaderEpoch: header.leaderEpoch, baseOffset: header.baseOffset, timestamp: header.maxTimestamp }
     const records: TransactionRecord[] = []
     for (const { key, value } of decodeRecords(bytes, at)) {
       const record = decodeTransactionRecord(key, value)
@@ -375,6 +375,7 @@ function stateMachineDeps(
   counts: { timedOut: number; recovered: number },
 ): TransactionsDeps {
   const limiter = new LogRateLimiter(recoveryWarnings.intervalMs, recoveryWarnings.linesMax)
+  const refusalLimiter = new LogRateLimiter(recoveryWarnings.intervalMs, recoveryWarnings.linesMax)
   return {
     get settings() {
       return {
@@ -405,8 +406,18 @@ function stateMachineDeps(
       ports.log.write(
         'warn',
         'transactional-id-recovered',
-        `Fencing all producers of transactionalId ${printable(transactionalId)} (producer id ${producerId}, state ${state}), because ` +
-          `${TRANSACTIONS_TOPIC} may have lost its later records. A new producer can start at once. The last transactions may be incomplete.`,
+        `Trying to fence all producers of transactionalId ${printable(transactionalId)} (producer id ${producerId}, state ${state}), ` +
+          `because ${TRANSACTIONS_TOPIC} may have lost its later records. This has no effect if another broker has become the coordinator. ` +
+          'Otherwise a new producer can start at once, and the last transactions may be incomplete.',
+      )
+    },
+    onUnknownProducer: (transactionalId, producerId) => {
+      if (!refusalLimiter.admit(ports.clock.mono(), transactionalId)) return
+      ports.log.write(
+        'warn',
+        'unknown-producer-fenced',
+        `Fencing producer ${producerId} of the unknown transactionalId ${printable(transactionalId)}. The id has expired, or ` +
+          `${TRANSACTIONS_TOPIC} has lost its records. Create a new producer or restart the application.`,
       )
     },
   }

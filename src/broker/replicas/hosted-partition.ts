@@ -323,7 +323,8 @@ export class HostedPartition implements Sleeper {
 
   /** Ends a producer's transaction, and revokes its verification guards. This broker must be the leader. @throws DiskError, with nothing changed */
   appendMarker(marker: TransactionMarker, now: Timestamp): AppendOutcome {
-    const origin = { kind: 'coordinator', transactionVersion: marker.transactionVersion, lowestNumber: marker.lowestNumber } as const
+    const { transactionVersion, lowestNumber, foundCommit } = marker
+    const origin = { kind: 'coordinator', transactionVersion, lowestNumber, foundCommit } as const
     const outcome = this.appendAsLeader(endTransactionBatch(marker, now), now, false, origin)
     if (outcome.kind !== 'refused') this.verificationGuards?.onMarker(marker)
     return outcome

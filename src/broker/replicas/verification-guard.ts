@@ -1,5 +1,6 @@
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import type { Epoch } from '../../base/units.ts'
+import type { FoundCommit } from '../../log/producers/producer-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EndTransactionMarker } from '../../protocol/records/control-batches.ts'
 import type { HostedPartition } from './hosted-partition.ts'
@@ -9,6 +10,8 @@ export interface TransactionMarker extends EndTransactionMarker {
   readonly transactionVersion: number
   /** See `PreparedTransaction.lowestNumber`. */
   readonly lowestNumber?: number | undefined
+  /** The leader adds this to compare with `lowestNumber`. */
+  readonly foundCommit?: FoundCommit | undefined
 }
 
 export interface GuardedProducer {

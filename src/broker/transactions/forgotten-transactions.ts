@@ -6,6 +6,7 @@
 import { transactionFamilies } from '../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { grouped } from '../../base/grouped.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { producerEpochMax } from '../../coordinators/transactions/metadata.ts'
 import { mayUse } from '../../coordinators/transactions/recovery.ts'
@@ -35,6 +36,7 @@ interface OpenTransaction {
 }
 
 const checkIntervalMs: Millis = 2_000
+const warningIntervalMs: Millis = 60_000
 
 /** Checks the partitions that this broker leads. It keeps no record of its progress, so a failover or another loss needs no special case. */
 export class ForgottenTransactions {
@@ -44,6 +46,7 @@ export class ForgottenTransactions {
   /** The first offset of each partition's oldest open transaction at the previous check. */
   private oldest = new Map<HostedPartition, Offset>()
   private aborted = 0
+  private readonly warnings = new LogRateLimiter(warningIntervalMs)
 
   constructor(context: Context, deps: Deps) {
     this.context = context
@@ -93,19 +96,34 @@ export class ForgottenTransactions {
   }
 
   private async abortUnowned(open: readonly OpenTransaction[]): Promise<void> {
-    const { coordinators } = this.deps
     // One request clears all the transactions that are merely long.
-    const running = await coordinators.findOwners({ openOnly: true })
+    const running = await this.findOwners({ openOnly: true }, open)
     if (running === null) return
     const byProducer = new Map(grouped(open, (it) => it.producerId))
     for (const { producerId } of running) byProducer.delete(producerId)
     const aborts: Promise<void>[] = []
     for (const [producerId, transactions] of byProducer) {
-      const owners = await coordinators.findOwners({ usedProducerId: producerId })
+      const owners = await this.findOwners({ usedProducerId: producerId }, transactions)
       if (owners === null || this.task.isStopped) break
       if (!owners.some((it) => mayUse(it, producerId))) aborts.push(...transactions.map((it) => this.abort(it)))
     }
     await Promise.all(aborts)
+  }
+
+  /** Returns null, and warns about `open`, unless every coordinator responds. */
+  private async findOwners(filters: Partial<OwnerFilters>, open: readonly OpenTransaction[]): Promise<readonly ListedOwner[] | null> {
+    const { clock, log } = this.context.ports
+    const owners = await this.deps.coordinators.findOwners(filters)
+    const [first] = open
+    if (owners === null && first !== undefined && !this.task.isStopped && this.warnings.admit(clock.mono()))
+      log.write(
+        'warn',
+        'open-transaction-unchecked',
+        `${first.partition.name}: cannot check whether a coordinator knows the open transaction of producer ${first.producerId} from ` +
+          `offset ${first.firstOffset}; retrying. Every partition of ${TRANSACTIONS_TOPIC} needs a loaded Odradek leader that accepts ` +
+          'requests from this broker. If the transaction stays open, inspect it with "odradek transaction producers".',
+      )
+    return owners
   }
 
   /** The marker repeats the partition's coordinator epoch, and so fences no coordinator. The next check retries a failure. */
@@ -119,8 +137,8 @@ export class ForgottenTransactions {
     this.context.ports.log.write(
       'warn',
       'forgotten-transaction-aborted',
-      `${partition.name}: aborted the transaction of producer ${producerId} from offset ${firstOffset}, because ${TRANSACTIONS_TOPIC} has ` +
-        'lost its records. Other partitions may have committed their part of it; check it in the application.',
+      `${partition.name}: aborted the transaction of producer ${producerId} from offset ${firstOffset}, because no coordinator can ` +
+        'end it. Other partitions may have committed their part of it; check it in the application.',
     )
   }
 }

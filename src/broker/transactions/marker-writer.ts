@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/ports.ts'
+import { type Clock, DiskError } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { refused } from '../../log/append-plan.ts'
 import { resetProducerId } from '../../log/producers/reset-marker.ts'
@@ -12,6 +12,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
 import { followsSource } from '../replicas/mirror-rules.ts'
+import { findLastCommit } from './last-commit.ts'
 
 export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
@@ -53,7 +54,7 @@ export class MarkerWriter {
   }
 
   async writeOne(topic: string, index: number, marker: TransactionMarker): Promise<ErrorCode> {
-    const { hosted, clock, view } = this.deps
+    const { hosted, clock } = this.deps
     const partition = hosted.byName(topic, index)
     // As in Kafka, also for a partition that only other brokers host.
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -61,7 +62,21 @@ export class MarkerWriter {
     const { transactionNumber = 0, lowestNumber = 0 } = marker
     if ([transactionNumber, lowestNumber].some((it) => it < 0 || !Number.isSafeInteger(it))) return ErrorCode.INVALID_REQUEST
     if (marker.producerId === resetProducerId) return ErrorCode.INVALID_REQUEST
-    if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(index, marker)
+    if (marker.lowestNumber === undefined || !partition.isLeader) return this.append(partition, marker)
+    try {
+      const foundCommit = await findLastCommit(partition.log, clock, marker.producerId)
+      return await this.append(partition, { ...marker, foundCommit })
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.deps.onDiskError(partition, error)
+      return ErrorCode.KAFKA_STORAGE_ERROR
+    }
+  }
+
+  private append(partition: HostedPartition, marker: TransactionMarker): ErrorCode | Promise<ErrorCode> {
+    const { clock, view } = this.deps
+    const { topic } = partition
+    if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(partition.partition, marker)
     // A client can add such a partition to its transaction, but cannot write to it.
     if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && followsSource(partition.mirror))) return ErrorCode.NONE
     const deadline = clock.mono() + view.config.requestTimeoutMs

@@ -28,4 +28,6 @@ export interface TransactionsDeps {
   onTimeout(transactionalId: string): void
   /** Called when the coordinator decides to fence all producers of an id, because its log may have lost records. */
   onRecovery(transactionalId: string, stored: TransactionMetadata): void
+  /** Called when the coordinator fences a producer whose transactional id it does not know, because a loss may have taken the id. */
+  onUnknownProducer(transactionalId: string, producerId: number): void
 }

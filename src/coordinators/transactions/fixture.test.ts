@@ -6,7 +6,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { StateMachineHost } from '../../base/state-machine/state-machine-host.ts'
 import type { PreparedTransaction, ProducerCommand, TransactionCommand, TransactionReply } from './commands.ts'
 import type { TransactionSettings } from './deps.ts'
-import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from './records.ts'
+import { decodeTransactionRecord, encodeTransactionRecord, type StoredBatch, type TransactionRecord } from './records.ts'
 import { errorReply } from './replies.ts'
 import { TransactionStateMachine } from './transaction-state-machine.ts'
 
@@ -66,8 +66,8 @@ export class Coordinator {
   committedEnd: Offset = 0
   commitsAtOnce = true
   site = unlinkedSite
-  /** The leader epoch in which each record of `log` was written. */
-  private readonly epochs: Epoch[] = []
+  /** The batch in which each record of `log` was written. */
+  private readonly batches: StoredBatch[] = []
   leaderEpoch: Epoch = 0
   private lossyEpoch = NO_EPOCH
   private machine: TransactionStateMachine | null = null
@@ -89,7 +89,8 @@ export class Coordinator {
     this.host?.resign()
     this.log.length = logEnd
     this.leaderEpoch += 1
-    this.load(this.log.map((it, baseOffset) => ({ ...stored(it), batch: { baseOffset, leaderEpoch: this.epochs[baseOffset] ?? 0 } })))
+    const batchAt = (baseOffset: Offset): StoredBatch => this.batches[baseOffset] ?? { baseOffset, leaderEpoch: 0, timestamp: 0 }
+    this.load(this.log.map((it, offset) => ({ ...stored(it), batch: batchAt(offset) })))
   }
 
   /** An unclean election, whose leader has the records below `logEnd`. */
@@ -111,6 +112,7 @@ export class Coordinator {
         hasPartition: (topic, partition) => !this.deletedTopics.has(topic) && partition >= 0,
         onTimeout: (transactionalId) => this.timedOut.push(transactionalId),
         onRecovery: (transactionalId) => this.recovered.push(transactionalId),
+        onUnknownProducer: () => {},
       })
     const machine = create()
     const unused = [machine]
@@ -128,7 +130,10 @@ export class Coordinator {
   private append(records: readonly TransactionRecord[]): Offset {
     const batch = buildBatch({ timestamp: this.wallTime }, records.map(encodeTransactionRecord))
     assert.ok(batch.length <= this.settings.recordBatchBytesMax, `a batch of ${batch.length} bytes`)
-    for (const record of records) this.epochs[this.log.push(record) - 1] = this.leaderEpoch
+    for (const record of records) {
+      const baseOffset = this.log.push(record) - 1
+      this.batches[baseOffset] = { baseOffset, leaderEpoch: this.leaderEpoch, timestamp: this.wallTime }
+    }
     return this.log.length - 1
   }
 

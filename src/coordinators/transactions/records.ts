@@ -1,4 +1,4 @@
-import type { Epoch, Offset } from '../../base/units.ts'
+import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import { codec } from '../../protocol/codec.ts'
 import { privateTags } from '../../protocol/private-tags.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
@@ -79,6 +79,7 @@ export interface TransactionRecord {
 export interface StoredBatch {
   readonly leaderEpoch: Epoch
   readonly baseOffset: Offset
+  readonly timestamp: Timestamp
 }
 
 /** A record from a newer Kafka. The loader skips it, as Kafka does after an aborted upgrade. */

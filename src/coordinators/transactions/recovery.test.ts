@@ -94,6 +94,27 @@ test('a recovery of the metadata fences nobody, but a loss after it does', () =>
   assert.deepEqual(coordinator.recovered, ['id', 'id 1'])
 })
 
+test('a forgotten id is fenced until it would have expired, and a failover does not extend that time', () => {
+  const coordinator = withStored({})
+  const lostAt = coordinator.wallTime
+  coordinator.loseRecords(0)
+  coordinator.call({ ...init(), transactionalId: 'other' })
+  coordinator.advance(1_000)
+  coordinator.failOver()
+  coordinator.submit({ api: 'expire', idleSince: lostAt - 1 })
+  assertFenced(coordinator, producer(0))
+  coordinator.submit({ api: 'expire', idleSince: lostAt })
+  assert.equal(coordinator.call(init(producer(0))), 'NONE 11:0')
+})
+
+test('records from before a loss do not shorten the time for which a forgotten id is fenced', () => {
+  const coordinator = withStored({})
+  coordinator.advance(1_000)
+  coordinator.loseRecords()
+  coordinator.submit({ api: 'expire', idleSince: coordinator.wallTime - 1 })
+  assert.equal(coordinator.call({ ...init(producer(0, 5)), transactionalId: 'forgotten' }), 'PRODUCER_FENCED')
+})
+
 test('no request, link or timeout writes a record before the fence', () => {
   const coordinator = withStored(ongoing, 30)
   coordinator.wallTime += 2 * timeoutMs

@@ -1,14 +1,14 @@
 // Recovery after `__transaction_state` has lost records (decision 0199).
 //
-// The promise: each transactional id can write at its next start, and no producer from before the loss can write or commit. Only a
-// transaction whose PrepareCommit has survived is committed. Any other is aborted wherever it is still open, although its lost decision
-// may have committed it in some partitions.
+// The promise: each transactional id can write at its next start, and no producer from before the loss can write or commit until its id
+// would have expired. Only a transaction whose PrepareCommit has survived is committed. Any other is aborted wherever it is still open,
+// although its lost decision may have committed it in some partitions.
 //
 // The lost records may have given the id to any number of later producers, so the stored epoch no longer tells a zombie from its
 // successor. All of them are fenced with the reserved epoch. Kafka and earlier releases honor that record too: they give the next
 // InitProducerId a new producer id.
 import { assert, unreachable } from '../../base/assert.ts'
-import { type Epoch, NO_EPOCH } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, type Timestamp } from '../../base/units.ts'
 import { isBeforeRecovery } from '../../metadata/quorum-recovery.ts'
 import type { ListedOwner } from '../../protocol/messages/move-transactions.ts'
 import type { ProducerCommand } from './commands.ts'
@@ -33,6 +33,21 @@ export type Situation = 'idle' | 'uncommitted' | 'committing'
 export function firstTrustedEpoch(lossyEpoch: Epoch, logEpochs: Iterable<Epoch>): Epoch {
   const earlier = [...logEpochs].filter((it) => it < lossyEpoch)
   return earlier.every((it) => isBeforeRecovery(it, lossyEpoch)) ? NO_EPOCH : lossyEpoch
+}
+
+/** The partition's last lossy election. */
+export interface Loss {
+  /** An upper bound on the time of every lost record. */
+  readonly before: Timestamp
+  /** The ids whose records are all lost would have expired by now. */
+  readonly hasExpired: boolean
+}
+
+/** Every record from the lossy election on is later than the lost ones. `epochTimes` has the time of one batch for each epoch of the log. */
+export function lossOf(lossyEpoch: Epoch, epochTimes: ReadonlyMap<Epoch, Timestamp>, now: Timestamp): Loss | null {
+  if (lossyEpoch === NO_EPOCH) return null
+  const laterTimes = [...epochTimes].filter(([epoch]) => epoch >= lossyEpoch).map(([, time]) => time)
+  return { before: laterTimes.reduce((a, b) => Math.min(a, b), now), hasExpired: false }
 }
 
 export function situationOf({ state }: TransactionMetadata): Situation {
@@ -81,10 +96,11 @@ export function mayBeZombie(
   { site }: TransactionsDeps,
   current: TransactionMetadata | undefined,
   { producerId }: ProducerCommand,
-  lossyEpoch: Epoch,
+  loss: Loss | null,
 ): boolean {
-  if (lossyEpoch === NO_EPOCH || producerId < 0 || site.mayBeShared(producerId)) return false
-  return current === undefined || (current.state === 'CompleteAbort' && current.producerEpoch === producerEpochMax)
+  if (loss === null || producerId < 0 || site.mayBeShared(producerId)) return false
+  if (current === undefined) return !loss.hasExpired
+  return current.state === 'CompleteAbort' && current.producerEpoch === producerEpochMax
 }
 
 /** Whether the transactional id can still write a marker with this producer id. In the reserved epoch, no transaction begins. */

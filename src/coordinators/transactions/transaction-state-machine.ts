@@ -26,7 +26,7 @@ import { completed, epochBumpVersion, isPrepared, type TransactionMetadata } fro
 import { copyOwner, interrupt, listOwners } from './link-commands.ts'
 import { movedProducerOutcome, withClaim } from './moved-producers.ts'
 import { recordBytesMax, type StoredBatch, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
-import { fenceAll, firstTrustedEpoch, mayBeZombie, situationOf } from './recovery.ts'
+import { fenceAll, firstTrustedEpoch, type Loss, lossOf, mayBeZombie, situationOf } from './recovery.ts'
 import { errorReply, type Outcome, rejected } from './replies.ts'
 
 /** A request waits this long for the markers of its id's previous transaction, and then gets CONCURRENT_TRANSACTIONS. */
@@ -110,9 +110,9 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   private expiryIdleSince: Timestamp = -Infinity
   /** The ids in doubt that need no commit markers before their fence. */
   private readonly unfenced = new Set<string>()
-  /** The leader epochs of the batches that were read from the log. */
-  private readonly loadedEpochs = new Set<Epoch>()
-  private lossyEpoch: Epoch = NO_EPOCH
+  /** The leader epochs of the batches that were read from the log, and the time of each one's first batch. */
+  private readonly loadedEpochs = new Map<Epoch, Timestamp>()
+  private loss: Loss | null = null
   private idCharacters = 0
   private isActive = false
   /** The time of the latest decision, whose records `replay` receives. */
@@ -138,7 +138,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   replay({ transactionalId, metadata, batch }: TransactionRecord): void {
     this.nextOffset += 1
-    if (batch !== undefined) this.loadedEpochs.add(batch.leaderEpoch)
+    if (batch !== undefined && !this.loadedEpochs.has(batch.leaderEpoch)) this.loadedEpochs.set(batch.leaderEpoch, batch.timestamp)
     if (this.unfenced.delete(transactionalId)) this.scheduleRecovery(0)
     if (this.has(transactionalId)) this.idCharacters -= transactionalId.length
     if (metadata !== null) this.idCharacters += transactionalId.length
@@ -239,6 +239,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
       case 'expire':
         this.expiryCandidates = [...this.transactions.keys()]
         this.expiryIdleSince = command.idleSince
+        if (this.loss !== null && this.loss.before <= command.idleSince) this.loss = { ...this.loss, hasExpired: true }
         return this.expire(result)
       case 'skipTime':
         return this.deadlines.bringForward(command.ms, this.now)
@@ -249,9 +250,9 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   private activate(lossyEpoch: Epoch): void {
     this.isActive = true
-    this.lossyEpoch = lossyEpoch
-    const trustedFrom = firstTrustedEpoch(lossyEpoch, this.loadedEpochs)
+    const trustedFrom = firstTrustedEpoch(lossyEpoch, this.loadedEpochs.keys())
     const wallTime = this.deps.wallTime()
+    this.loss = lossOf(lossyEpoch, this.loadedEpochs, wallTime)
     for (const [transactionalId, { metadata, batch }] of this.transactions) {
       if (batch !== undefined && batch.leaderEpoch < trustedFrom) {
         if (situationOf(metadata) !== 'committing') this.unfenced.add(transactionalId)
@@ -296,7 +297,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     const { transactionalId } = command
     const current = result.records.at(-1)?.metadata ?? this.metadataOf(transactionalId)
     if (this.isInDoubt(transactionalId)) return respond(result, request, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-    const { metadata, reply } = outcomeOf(this.deps, current, command, this.lossyEpoch)
+    const { metadata, reply } = outcomeOf(this.deps, current, command, this.loss)
     const next = metadata ?? current
     assert(reply !== null || (next !== undefined && isPrepared(next)), 'a request waits for markers, but no transaction is prepared')
     if (metadata !== null) {
@@ -421,10 +422,13 @@ export function invalidRequestReply(deps: TransactionsDeps, command: KeyedComman
   return error === ErrorCode.NONE ? null : errorReply(command, error)
 }
 
-function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand, lossyEpoch: Epoch): Outcome {
+function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand, loss: Loss | null): Outcome {
   const invalid = invalidRequestReply(deps, command)
   if (invalid !== null) return { metadata: null, reply: invalid }
-  if (mayBeZombie(deps, current, command, lossyEpoch)) return rejected(command, ErrorCode.PRODUCER_FENCED)
+  if (mayBeZombie(deps, current, command, loss)) {
+    if (current === undefined) deps.onUnknownProducer(command.transactionalId, command.producerId)
+    return rejected(command, ErrorCode.PRODUCER_FENCED)
+  }
   const moved = movedProducerOutcome(deps, current, command)
   if (moved !== null) return moved
   switch (command.api) {

@@ -14,7 +14,8 @@ export const producerBatchesMax = 5
 const sequenceMax = 0x7fff_ffff
 const noSequence = -1
 const epochMax = 0x7fff
-const noCommit = -1
+/** The transaction number of a producer without a commit marker in its epoch. */
+export const noCommit = -1
 
 /** The metadata of a batch that an idempotent producer has appended. */
 export interface ProducerBatch {
@@ -44,6 +45,13 @@ export interface ProducerEntry {
   readonly seenAt?: Millis | undefined
 }
 
+/** The result of a search of the log for the `lastCommitNumber` that an entry lacks. */
+export interface FoundCommit {
+  /** The first offset of the transaction that was open during the search. */
+  readonly beforeOffset: Offset
+  readonly number: number
+}
+
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
 export type AppendOrigin = {
   /** The batch may exceed `max.message.bytes`. */
@@ -52,7 +60,12 @@ export type AppendOrigin = {
   | { readonly kind: 'client' }
   /** A client whose id another producer may have too. The caller has checked the order, and `copy` is the same batch in the log. */
   | { readonly kind: 'shared-id'; readonly copy: ProducerBatch | null }
-  | { readonly kind: 'coordinator'; readonly transactionVersion: number; readonly lowestNumber?: number | undefined }
+  | {
+      readonly kind: 'coordinator'
+      readonly transactionVersion: number
+      readonly lowestNumber?: number | undefined
+      readonly foundCommit?: FoundCommit | undefined
+    }
 )
 
 export const fromClient: AppendOrigin = { kind: 'client' }
@@ -329,7 +342,7 @@ export function nextEntry(before: ProducerEntry | undefined, append: ProducerApp
 }
 
 /** An entry without a coordinator epoch has had no marker, also if it comes from a snapshot. */
-function lastCommitIn(entry: ProducerEntry | undefined, epoch: number): number | undefined {
+export function lastCommitIn(entry: ProducerEntry | undefined, epoch: number): number | undefined {
   return entry?.epoch === epoch && entry.coordinatorEpoch >= 0 ? entry.lastCommitNumber : noCommit
 }
 
@@ -382,7 +395,11 @@ function checkMarker(append: ProducerAppend, coordinatorEpoch: number, before: P
       `the marker's epoch ${append.producerEpoch} is not above that of the open transaction of producer ${append.producerId}`,
     )
   }
-  if (origin.kind === 'coordinator' && origin.lowestNumber !== undefined && mayEndLaterTransaction(before, origin.lowestNumber))
+  if (
+    origin.kind === 'coordinator' &&
+    origin.lowestNumber !== undefined &&
+    mayEndLaterTransaction(before, origin.lowestNumber, origin.foundCommit)
+  )
     return refuse(ErrorCode.INVALID_PRODUCER_EPOCH, `the open transaction of producer ${append.producerId} may be later than the marker's`)
   if (coordinatorEpoch >= before.coordinatorEpoch) return accept
   return refuse(
@@ -395,8 +412,8 @@ function checkMarker(append: ProducerAppend, coordinatorEpoch: number, before: P
  * Before transaction version 2, consecutive transactions share an epoch. The open one is the marker's own only if the partition has yet
  * to commit that one, which a lower number of its last commit shows. Stored numbers wrap around.
  */
-function mayEndLaterTransaction(entry: ProducerEntry, lowestNumber: number): boolean {
-  const last = lastCommitIn(entry, entry.epoch)
+function mayEndLaterTransaction(entry: ProducerEntry, lowestNumber: number, found: FoundCommit | undefined): boolean {
+  const last = found?.beforeOffset === entry.currentTxnFirstOffset ? found.number : lastCommitIn(entry, entry.epoch)
   if (entry.currentTxnFirstOffset < 0 || last === noCommit) return false
   if (last === undefined) return true
   const ahead = (last - (lowestNumber % transactionNumberModulus) + transactionNumberModulus) % transactionNumberModulus

@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/prng.ts'
-import { type Millis, NEVER, type Offset, type TopicPartition } from '../../base/units.ts'
+import { type Offset, type TopicPartition } from '../../base/units.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
@@ -39,13 +39,6 @@ export class Application {
     this.prng = prng
     this.name = name
     this.protocol = protocol
-  }
-
-  /** Under protocol 1, a leader that has restarted may not know the producer's previous commit. A recovery can then split its last one. */
-  excuseLastCommit(restartedAt: Millis): void {
-    const last = this.transactions.findLast((it) => it.visibility === 'whole')
-    const initializedAt = this.producers.at(-1)?.initializedAt ?? NEVER
-    if (last !== undefined && this.protocol === 1 && initializedAt <= restartedAt) last.visibility = 'maybe'
   }
 
   /** Starts a new producer, and commits one transaction in all partitions. */

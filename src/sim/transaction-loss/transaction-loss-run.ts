@@ -28,7 +28,6 @@ export class TransactionLossRun {
   private readonly applications: Application[] = []
   /** The time of the latest loss, until every application has started again. */
   private lostAt: Millis | null = null
-  private restartedAt: Millis = -Infinity
 
   constructor(options: TransactionLossOptions) {
     this.options = options
@@ -128,12 +127,6 @@ export class TransactionLossRun {
   private async kill(ids: readonly NodeId[]): Promise<void> {
     for (const id of ids) this.world.kill(id)
     await sleep(this.world, this.prng.pick([0, 300, 3_000]))
-    this.onRestart()
-  }
-
-  private onRestart(): void {
-    if (this.lostAt !== null) for (const application of this.applications) application.excuseLastCommit(this.restartedAt)
-    this.restartedAt = this.world.clock.mono()
   }
 
   /** Each replica loses its own number of records. The longest log decides what survives. */
@@ -146,7 +139,6 @@ export class TransactionLossRun {
     const survived = Math.max(...world.brokerIds.map((id) => world.recordsOf(id, TRANSACTIONS_TOPIC, 0).length))
     this.tracker.eventLog.record('fault', `${TRANSACTIONS_TOPIC} keeps ${survived} records`)
     for (const it of this.transactions) if (it.visibility === 'whole' && it.decidedBelow > survived) it.visibility = 'maybe'
-    this.onRestart()
   }
 
   private async untilRecoveryBegins(): Promise<void> {

@@ -1,12 +1,17 @@
 // @tier integration
 // @needs only-cpu
 // @always lost records
-// @seconds 15
+// @seconds 20
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { producerEpochMax } from '../../../coordinators/transactions/metadata.ts'
+import type { Handlers } from '../../../network/server/handlers.ts'
+import { AclOperation, AclResource } from '../../../protocol/access-rules.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, textsOf } from '../../../sim/cluster-requests.ts'
+import type { ClusterWorldOptions } from '../../../sim/cluster-world.ts'
 import { replicaOn } from '../../../sim/combined/context.ts'
 import { readReplicas } from '../../../sim/combined/replica-reader.ts'
 import {
@@ -21,9 +26,14 @@ import {
 } from '../../../sim/transaction-loss/cluster.ts'
 import { Producer, type Protocol } from '../../../sim/transaction-loss/producer.ts'
 
-async function start(protocol: Protocol, brokers = 1, properties: Readonly<Record<string, string>> = {}) {
+async function start(
+  protocol: Protocol,
+  brokers = 1,
+  properties: Readonly<Record<string, string>> = {},
+  options: ClusterWorldOptions = {},
+) {
   const events: string[] = []
-  const world = createWorld(brokers, 1, { onLine: (it) => void events.push(it.event) }, properties)
+  const world = createWorld(brokers, 1, { ...options, onLine: (it) => void events.push(it.event) }, properties)
   await startWithTopics(world)
   const run = <T>(work: Promise<T>): Promise<T> => world.run(work, 60_000)
   const restart = async (): Promise<void> => {
@@ -121,6 +131,8 @@ for (const protocol of [1, 2] as const) {
     await commit(producer)
     assert.deepEqual([await read(), await run(forgotten.stableOffset())], [['2'], -1])
     assert.equal(await run(forgotten.init()), 'PRODUCER_FENCED')
+    const entry = replicaOn(world, world.leaderOf(topic, 0), topic, 0)?.log.producerEntry(forgotten.producerId)
+    assert.equal(entry?.epoch, producerEpochMax, 'the partition fences every epoch of the forgotten producer')
   })
 }
 
@@ -137,6 +149,109 @@ test('a transaction stays open while a coordinator cannot be asked', async () =>
   await restart()
   await commit(producer)
   assert.deepEqual([await read(0), await read(1)], [['1'], ['1']])
+})
+
+test('a transaction stays open, with one warning, while a coordinator responds without its partition', async () => {
+  const wrapHandlers = (handlers: Handlers): Handlers => ({
+    ...handlers,
+    moveTransactions: () => ({ errorCode: 0, partitionCount: 1, partitions: [], owners: [] }),
+  })
+  const { world, events, recoverFrom, open, write, commit, read } = await start(2, 3, {}, { wrapHandlers })
+  await recoverFrom(0)
+  const partition = [0, 1, 2].find((it) => world.leaderOf(topic, it) !== world.leaderOf(TRANSACTIONS_TOPIC, 0))
+  assert.ok(partition !== undefined, 'the coordinator leads every partition')
+  const producer = await open()
+  assert.equal(await write(producer, 'long', partition), 'NONE')
+  await world.clock.advance(20_000)
+  await commit(producer)
+  assert.deepEqual(await read(partition), ['long'])
+  assert.equal(events.filter((it) => it === 'open-transaction-unchecked').length, 1)
+})
+
+test('brokers without ALTER on the cluster abort forgotten transactions', async () => {
+  const properties = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  }
+  const { world, open, write, recoverFrom, isOpen } = await start(2, 3, properties, { controllers: 1 })
+  const cluster = { resourceType: AclResource.Cluster, resourceName: 'kafka-cluster', resourcePatternType: 3 }
+  const acl = { ...cluster, principal: 'User:ANONYMOUS', host: '*', operation: AclOperation.CLUSTER_ACTION, permissionType: 3 }
+  assert.equal((await ask(world, 1, apis.createAcls, { creations: [acl] })).results[0]?.errorCode, 0)
+  const producer = await open()
+  for (const partition of [0, 1, 2]) assert.equal(await write(producer, 'forgotten', partition), 'NONE')
+  await recoverFrom(0)
+  await world.clock.advance(10_000)
+  assert.deepEqual([isOpen(0), isOpen(1), isOpen(2)], [false, false, false])
+})
+
+test('without a loss, a transaction that no coordinator knows is left to the operator', async () => {
+  const { world, isOpen } = await start(1)
+  const stray = buildBatch({ timestamp: world.clock.wall(), producerId: 777, producerEpoch: 0, baseSequence: 0, isTransactional: true }, [
+    { value: null },
+  ])
+  assert.equal(replicaOn(world, 1, topic, 1)?.appendAsLeader(stray, world.clock.wall()).kind, 'appended')
+  await world.clock.advance(10_000)
+  assert.equal(isOpen(1), true)
+})
+
+test('a PrepareCommit commits its transaction if only a producer snapshot knows the previous commit', async () => {
+  const { world, run, open, begin, commit, restart, recoverFrom, read } = await start(1)
+  const producer = await open()
+  await begin(producer, 1)
+  await commit(producer)
+  await world.stop(1)
+  await restart()
+  await begin(producer, 2)
+  const end = await commit(producer)
+  world.kill(1)
+  dropBatchesFrom(world, 1, { topic, partition: 1 }, 3)
+  dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
+  await recoverFrom(end)
+  assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [['1', '2'], ['1', '2'], 2])
+})
+
+test('a PrepareCommit does not commit a later transaction if only a producer snapshot knows its own commit', async () => {
+  const { world, open, begin, commit, recoverFrom, read } = await start(1)
+  const producer = await open()
+  await begin(producer, 1)
+  const end = await commit(producer)
+  replicaOn(world, 1, topic, 0)?.log.roll(world.clock.wall())
+  await begin(producer, 2)
+  await world.clock.advance(100)
+  await recoverFrom(end)
+  assert.deepEqual([await read(0), await read(1)], [['1'], ['1']])
+})
+
+test('a clean restart while the cluster waits after a power loss does not split a transaction', async () => {
+  const { world, open, begin, commit, restart, read } = await start(1, 3)
+  const producer = await open()
+  await begin(producer, 1)
+  await commit(producer)
+  await begin(producer, 2)
+  const end = await commit(producer)
+  for (const id of world.brokerIds) world.kill(id)
+  for (const id of world.brokerIds) {
+    dropBatchesFrom(world, id, { topic, partition: 1 }, 3)
+    loseStateFrom(world, id, end)
+  }
+  const others = world.brokerIds.filter((id) => id !== 2)
+  for (const id of others) world.start(id)
+  await world.clock.advance(10_000)
+  for (const id of others) await world.stop(id, 120_000)
+  await restart()
+  for (const partition of [0, 1]) assert.deepEqual(await read(partition), ['1', '2'])
+})
+
+test('a forgotten producer is fenced with a warning, and a later one continues after its id has expired', async () => {
+  const properties = { 'transactional.id.expiration.ms': '60000', 'transaction.remove.expired.transaction.cleanup.interval.ms': '5000' }
+  const { world, events, run, open, write, recoverFrom } = await start(1, 1, properties)
+  const forgotten = await open('forgotten')
+  await recoverFrom(0)
+  for (let attempt = 0; attempt < 2; attempt += 1) assert.equal(await run(forgotten.init()), 'PRODUCER_FENCED')
+  assert.equal(events.filter((it) => it === 'unknown-producer-fenced').length, 1)
+  const producer = await open()
+  await world.clock.advance(90_000)
+  assert.deepEqual([await write(producer, 'late'), await run(producer.init())], ['INVALID_PRODUCER_ID_MAPPING', 'NONE'])
 })
 
 test('a restart of a single node is no loss, also after an earlier one', async () => {

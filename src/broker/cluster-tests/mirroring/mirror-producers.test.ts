@@ -8,6 +8,7 @@ import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import type { Peer } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
+import { TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, requestMs } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
@@ -95,8 +96,8 @@ async function start(...args: ConstructorParameters<typeof RawProducer>): Promis
   return producer
 }
 
-async function twoSites() {
-  const { east, west } = await startSites()
+async function twoSites(options?: Parameters<typeof startSites>[0]) {
+  const { east, west } = await startSites(options)
   await createTopic(east, 't', 1)
   const link = async () => {
     await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['t'] }))
@@ -379,6 +380,19 @@ test('the result that a cancelled promotion copied does not commit a later trans
   await expect(producer.write(1, 'lost'))
   producer.moveTo(west)
   await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
+})
+
+test("after a loss, a mirror does not take its source's open transaction for a forgotten one", async () => {
+  const events: string[] = []
+  const { east, west, link } = await twoSites({ west: { onLine: (it) => void events.push(it.event) } })
+  await start(west, 'local')
+  west.kill(1, true)
+  await west.startAll()
+  await link()
+  assert.ok((west.partition(TRANSACTIONS_TOPIC, 0)?.lossyEpoch ?? -1) >= 0)
+  await expect((await start(east, 'app')).write(0, 'open'))
+  await west.clock.advance(10_000)
+  assert.deepEqual([contentOf(west.bytesOf(1, 't', 0)), events.includes('forgotten-transaction-aborted')], [['open'], false])
 })
 
 test('an interrupted producer survives, and a retried commit gets its true result after a promotion', async () => {

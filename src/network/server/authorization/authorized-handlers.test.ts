@@ -121,6 +121,16 @@ test("SEC-15: the table's rights let a request pass unchanged, and each uncondit
   }
 })
 
+test('MoveTransactions lists with CLUSTER_ACTION or ALTER, and changes transactions only with ALTER', async () => {
+  const errorsWith = async (operation: 'CLUSTER_ACTION' | 'ALTER'): Promise<readonly string[]> => {
+    const authorizer = authorizerWith([allow(operation, 'Cluster', CLUSTER_NAME)])
+    const requests = [{ copies: [] }, { copies: [], abort: true }, {}]
+    return Promise.all(requests.map(async (changes) => (await send('moveTransactions', authorizer, { changes })).errors))
+  }
+  assert.deepEqual(await errorsWith('ALTER'), ['', '', ''])
+  assert.deepEqual(await errorsWith('CLUSTER_ACTION'), ['', 'CLUSTER_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED'])
+})
+
 test('TxnOffsetCommit 6 authorizes a topic id by its name, and never passes on an unknown id', async () => {
   const authorizer = authorizerWith([allow('WRITE', 'TransactionalId', 't'), allow('READ', 'Group', 't')])
   const unknownId = 'BBBBBBBBBBBBBBBBBBBBBA'

@@ -105,6 +105,13 @@ const writeTxnMarkers: Guard<'writeTxnMarkers'> = (request, call) => {
   return call.access.has(admin) || call.access.authorize(cluster) ? call.next(request) : call.deny(request, denialOf.Cluster)
 }
 
+const moveTransactions: Guard<'moveTransactions'> = (request, call) => {
+  const { admin, cluster } = apis.moveTransactions.rules
+  const isListing = !request.abort && request.copies.length === 0
+  const isAllowed = (isListing && call.access.has(cluster)) || call.access.authorize(admin)
+  return isAllowed ? call.next(request) : call.deny(request, denialOf.Cluster)
+}
+
 const describeTransactions: Guard<'describeTransactions'> = (request, { access, next }) => {
   const { topic } = apis.describeTransactions.rules
   return mapOutcome(next(request), (response) => ({
@@ -138,6 +145,7 @@ export const clientGuards: Guards = {
   initProducerId,
   addPartitionsToTxn,
   writeTxnMarkers,
+  moveTransactions,
   describeTransactions,
   listTransactions,
 }

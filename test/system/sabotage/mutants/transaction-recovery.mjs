@@ -53,8 +53,8 @@ export const transactionRecoveryMutants = [
     edits: [
       {
         file: 'coordinators/transactions/recovery.ts',
-        find: 'return current === undefined || (',
-        replace: 'return current !== undefined && (',
+        find: 'if (current === undefined) return !loss.hasExpired',
+        replace: 'if (current === undefined) return false',
       },
     ],
     detectors: [unit],
@@ -155,6 +155,81 @@ export const transactionRecoveryMutants = [
     edits: [
       { file: 'coordinators/transactions/recovery.ts', find: 'earlier.every((it) => isBeforeRecovery(it, lossyEpoch))', replace: 'false' },
     ],
+    detectors: [unit],
+  },
+  {
+    name: 'an incomplete listing counts as having no transactions',
+    history: 'Hypothetical: a loading coordinator lets a leader abort live transactions',
+    rule: 'T-12',
+    edits: [
+      {
+        file: 'broker/coordinators/transaction-coordinator.ts',
+        find: '.add(config.nodeId)].map(list)))',
+        replace: '.add(config.nodeId)].map(list))) ?? []',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'the abort of a forgotten transaction keeps its epoch',
+    history: 'Hypothetical: the partition does not fence the zombie',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'broker/transactions/forgotten-transactions.ts',
+        find: 'producerEpoch: producerEpochMax,',
+        replace: 'producerEpoch: entry.epoch,',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'unknown transactions are aborted without a loss',
+    history: 'Hypothetical: the abort is not tied to evidence',
+    rule: 'T-12',
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && it.lossyEpoch !== NO_EPOCH', replace: '' }],
+    detectors: [scripted],
+  },
+  {
+    name: 'a mirror checks its open transactions at its own coordinators',
+    history: 'Hypothetical: the transactions of the source count as forgotten',
+    rule: 'T-12',
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && !followsSource(partition.mirror)', replace: '' }],
+    detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-producers.test.ts' }],
+  },
+  {
+    name: 'a listing of transactions needs ALTER',
+    history: 'Found by a review: brokers with only CLUSTER_ACTION left forgotten transactions open',
+    rule: 'T-11',
+    edits: [{ file: 'network/server/authorization/client-guards.ts', find: 'isListing && call.access.has(cluster)', replace: 'false' }],
+    detectors: [scripted],
+  },
+  {
+    name: 'a commit that only a snapshot knows is not searched for',
+    history: 'Found by a review: a clean restart during a recovery split a transaction',
+    rule: 'T-1',
+    edits: [{ file: 'broker/transactions/marker-writer.ts', find: '{ ...marker, foundCommit }', replace: 'marker' }],
+    detectors: [scripted],
+  },
+  {
+    name: 'the search for the last commit passes an offset gap',
+    history: 'Hypothetical: after compaction, an earlier commit lets a marker end a later transaction',
+    rule: 'T-2',
+    edits: [{ file: 'broker/transactions/last-commit.ts', find: 'header.baseOffset > next', replace: 'false' }],
+    detectors: [{ test: 'broker/transactions/last-commit.test.ts' }],
+  },
+  {
+    name: 'unknown producers are fenced for ever after a loss',
+    history: 'Found by a review: no producer could continue after its id had expired',
+    rule: 'T-12',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: 'return !loss.hasExpired', replace: 'return true' }],
+    detectors: [unit],
+  },
+  {
+    name: 'a record from before a loss dates the loss',
+    history: 'Hypothetical: a zombie of a forgotten id is revived early',
+    rule: 'T-11',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: 'epoch >= lossyEpoch', replace: 'true' }],
     detectors: [unit],
   },
 ]
