@@ -1,5 +1,5 @@
 import { type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
-import { segmentName, segmentSuffix } from '../../log/segments/segment.ts'
+import { segmentSuffix } from '../../log/segments/segment.ts'
 import { apis } from '../../protocol/apis.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { obstacles } from '../campaign/progress.ts'
@@ -50,12 +50,17 @@ export function loseStateFrom(world: ClusterWorld, id: NodeId, end: Offset): voi
   world.node(id).disk.reboot()
 }
 
-/** The node must be stopped, and the log must have one segment. */
+/** The node must be stopped. A segment that loses all its batches stays as an empty file. */
 export function dropBatchesFrom(world: ClusterWorld, id: NodeId, at: TopicPartition, end: Offset): void {
   const { disk, config } = world.node(id)
-  const path = `${config.logDirs[0]}/${partitionName(at.topic, at.partition)}/${segmentName(0)}${segmentSuffix.log}`
-  // An empty log has no file.
-  disk.fileAt(path)?.dropTail(world.bytesOf(id, at.topic, at.partition, end).length)
+  const directory = `${config.logDirs[0]}/${partitionName(at.topic, at.partition)}`
+  let keptBytes = world.bytesOf(id, at.topic, at.partition, end).length
+  for (const name of disk.list(directory).filter((it) => it.endsWith(segmentSuffix.log))) {
+    const file = disk.fileAt(`${directory}/${name}`)
+    if (!file) continue
+    file.dropTail(Math.min(file.size, keptBytes))
+    keptBytes -= file.size
+  }
 }
 
 export function startStoppedNodes(world: ClusterWorld): void {
