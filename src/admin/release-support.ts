@@ -62,6 +62,7 @@ const keysAfter060 = [
   'odradek.durability.default',
   'odradek.internal.topic.protection.enable',
   'odradek.queue.timers.enable',
+  'odradek.transaction.abort.forgotten.enable',
   'odradek.unclean.recovery.wait.ms',
   'odradek.background.time.percent',
   formerNamesKey,

@@ -232,10 +232,23 @@ describe('transactions move between Kafka and Odradek', { skip: without('java') 
 
   test("Kafka commits, aborts and fences Odradek's open transactions", () => endOpenTransactions('commit'))
 
-  test('Odradek recovers the transactions after Kafka is killed', async () => {
+  // Kafka leaves no evidence that it was only killed, so its sole replica may have lost records to a power loss.
+  test('after Kafka is killed, Odradek keeps the ended transactions, aborts the open ones and fences their producers', async () => {
+    const { classic, modern, fenced } = producers
     await writeTransactions()
-    await restartWithOpenTransactions('odradek', 'SIGKILL')
+    for (const producer of [classic, modern, fenced]) await producer.write()
     await assertCommittedState()
-    await endOpenTransactions('commit')
+    await cluster.restartAs('odradek', 'SIGKILL')
+    await waitUntilServed()
+    for (const producer of [classic, modern, fenced]) {
+      await producer.raw.waitForState((state) => state === 'CompleteAbort')
+      assert.match(await producer.raw.end('commit'), /^PRODUCER_FENCED/)
+      producer.ended('abort')
+    }
+    await assertCommittedState()
+    assert.match(cluster.node(1).logTail(Infinity), /transactional-id-recovered/)
+    for (const producer of [classic, modern]) await producer.init()
+    await writeTransactions()
+    await assertCommittedState()
   })
 })
