@@ -192,7 +192,9 @@ export class RaftWorld {
     const { voters, majority } = votersOf(node)
     const deadlines = voters.map((voter) => {
       if (voter.id === node.id) return Infinity
-      const fetchedAt = this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? this.leaderSince(node)
+      // A fetch may have arrived while the node was still a candidate in this epoch.
+      const lastFetch = this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? -Infinity
+      const fetchedAt = Math.max(lastFetch, this.leaderSince(node))
       const { fetchTimeoutMs } = this.isKafka(node.id) || this.isKafka(voter.id) ? kafkaTiming : defaultTiming
       return fetchedAt + (1.5 * Math.max(fetchTimeoutMs, node.machine?.extendedTimeoutMs ?? 0)) / node.clockRate + 5
     })
