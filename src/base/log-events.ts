@@ -222,7 +222,7 @@ export const logEvents = {
     'segment-dropped': 'Recovery deleted a segment that lay beyond the end of the log.',
     'segments-deleted': 'Retention deleted segments.',
     'retention-disagreement': 'Replicas differ in their clocks or retention settings. Only data that most of them would delete expires.',
-    'retention-waits': 'Too few replicas have reported their retention, so nothing expires for now.',
+    'retention-waits': 'Too few replicas have reported their retention. Deletions by time or size resume when enough do.',
     'retention-needs-room': 'Retention waits for free disk space.',
     'flush-waits-for-files': 'A flush waits for a file descriptor. Raise `ulimit -n`.',
     'journal-started': 'The durable writes of a log directory now share one journal.',

@@ -472,7 +472,7 @@ export class PartitionLog {
   }
 
   /** Whether only its uncommitted records keep retention from deleting the oldest segment. */
-  isRetentionBlocked(highWatermark: Offset, now: Timestamp, limits = segmentLimitsOf(this.config)): boolean {
+  isRetentionBlocked(highWatermark: Offset, now: Timestamp, limits: SegmentLimits): boolean {
     const { local } = this
     const [oldest] = local.segments
     if (oldest === undefined || oldest.size === 0 || local.segmentEnd(0) <= highWatermark) return false

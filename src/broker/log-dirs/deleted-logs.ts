@@ -59,8 +59,13 @@ export class DeletedLogs {
 
   /** Queues the logs for deletion that have expired, or whose space is needed. Rejects with DiskError. */
   async expire(directory: LogDirectory): Promise<void> {
-    const deletedUntil = await this.agreedExpiry(this.erasable(directory))
-    const kept = directory.failure === null ? this.erasable(directory) : []
+    let kept = this.erasable(directory)
+    let deletedUntil: Timestamp = -Infinity
+    // The other brokers are asked only once this one would erase a log. A restore may reserve one meanwhile.
+    if (this.hasExpiredLog(kept)) {
+      deletedUntil = await this.agreedExpiry()
+      kept = directory.failure === null ? this.erasable(directory) : []
+    }
     if (kept.length === 0) return
     for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
       const reserved = logs.filter((it) => directory.kept.isReserved(it.path))
@@ -75,11 +80,15 @@ export class DeletedLogs {
     return this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
   }
 
-  /** The topics that were deleted until this time have expired. The other brokers are asked only once this one would erase a log. */
-  private async agreedExpiry(kept: readonly KeptLog[]): Promise<Timestamp> {
-    const { ports, view, retention } = this.context
-    const ownUntil = ports.clock.wall() - view.config.deletedTopicRetentionMs
-    if (!kept.some((it) => it.manifest.deletedAt <= ownUntil)) return -Infinity
+  private hasExpiredLog(kept: readonly KeptLog[]): boolean {
+    const { ports, view } = this.context
+    const deletedUntil = ports.clock.wall() - view.config.deletedTopicRetentionMs
+    return kept.some((it) => it.manifest.deletedAt <= deletedUntil)
+  }
+
+  /** The topics that were deleted until this time have expired. */
+  private async agreedExpiry(): Promise<Timestamp> {
+    const { view, retention } = this.context
     const agreed = await retention.clusterLimits()
     // Recovered metadata may have a shorter retention, or the deletion of a topic that was restored since.
     if (agreed === null || recoveryOffsetOf(view.image) !== null) return -Infinity

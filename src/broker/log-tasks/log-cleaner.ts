@@ -11,6 +11,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures } from '../log-dirs/task-failures.ts'
+import { amountOf } from '../retention/agreed-limits.ts'
 import type { RetentionAgreement } from '../retention/retention-agreement.ts'
 
 /** Lower bound of `log.cleaner.backoff.ms`, because each search for dirty logs visits every partition. */
@@ -243,7 +244,7 @@ export class LogCleaner {
     const { log, replica, directory } = partition
     const agreed = await this.retention.limitsOf(partition)
     if (agreed === null || agreed.minCompactionLagMs < 0) return 'waiting'
-    const limits = { ...agreed, deleteRetentionMs: agreed.deleteRetentionMs < 0 ? Infinity : agreed.deleteRetentionMs }
+    const limits = { ...agreed, deleteRetentionMs: amountOf(agreed.deleteRetentionMs) }
     const started = this.clock.mono()
     const options = { ...this.cleaningDeps(), limits, removalLimit: () => partition.laggingFollowers.removalLimit() }
     const outcome = await log.clean(options, replica.highWatermark, agreed.now)

@@ -77,7 +77,7 @@ function actionForError(error: ErrorCode): ErrorAction {
  * 2. It advances only while the committed ISR has at least `effectiveMinIsr` members (KIP-966).
  * 3. The maximal ISR is the union of the committed ISR and the pending proposal, so a shrink takes effect only once it is committed.
  * 4. At most one proposal is pending. Only its response, or metadata with a higher partition epoch, resolves it.
- * 5. A follower joins the ISR only with the records that all members have, also while the high watermark stands still. If the leader
+ * 5. A follower joins the ISR only with the records that all members have, also while the high watermark is stalled. If the leader
  *    expects a transfer, that includes every record that it has acknowledged with acks=1 (`LeaderAcks`).
  *
  * ISR transitions:

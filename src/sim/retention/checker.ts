@@ -1,5 +1,6 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+import { replicaOn } from '../combined/context.ts'
 import { checkRule } from '../violation.ts'
 import { limitMs } from './options.ts'
 
@@ -55,8 +56,7 @@ export class RetentionChecker {
   /** Each replica has its own segment boundaries. */
   checkNothingLate(): void {
     for (const id of this.replicas) {
-      const hosted = [...(this.world.node(id).incarnation?.broker.partitions ?? [])].find((it) => it.topic === this.topic)
-      const [oldest] = hosted?.log.closedSegments() ?? []
+      const [oldest] = replicaOn(this.world, id, this.topic)?.log.closedSegments() ?? []
       const ageMs = oldest === undefined ? 0 : this.world.clock.wall() - oldest.retentionTimestamp
       checkRule(ageMs <= limitMs + lateMsMax, 'RET-2', () => `broker ${id} has a segment of ${this.topic} at an age of ${ageMs} ms`)
     }

@@ -5,6 +5,7 @@ import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { between, NetworkFaults } from '../campaign/network-faults.ts'
 import { ask, produceOver } from '../cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../cluster-world.ts'
 import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
@@ -45,6 +46,8 @@ export class RetentionRun {
   private readonly rightConfig: ConfigLayer
   private readonly triple: RetentionChecker
   private readonly checkers: readonly RetentionChecker[]
+  private readonly networkFaults: NetworkFaults
+  private reconnect: (() => void) | null = null
   private mistake: Mistake = 'none'
   private writes = 0
 
@@ -54,6 +57,7 @@ export class RetentionRun {
     this.options = options
     this.world = new ClusterWorld(4, seed, properties, { quorum, ...roles, onLine: (line) => this.tracker.eventLog.onLine(line) })
     this.tracker = new RunTracker(seed, this.world)
+    this.networkFaults = new NetworkFaults(this.world.network)
     this.rightConfig = this.world.node(oddBroker).config.staticConfig
     const oddFirst = [oddBroker, ...brokers.filter((id) => id !== oddBroker)]
     this.triple = new RetentionChecker(this.world, 'triple', brokers)
@@ -133,18 +137,14 @@ export class RetentionRun {
   }
 
   private disconnect(places: readonly string[], others: readonly string[]): void {
-    for (const place of places) {
-      for (const other of others.filter((it) => it !== place)) {
-        this.world.network.change(place, other, { blocked: true })
-        this.world.network.change(other, place, { blocked: true })
-      }
-    }
+    this.reconnect = this.networkFaults.begin(between(places, others, { blocked: true }))
   }
 
   private async recover(): Promise<void> {
     const { world } = this
     const startedAt = world.clock.mono()
-    world.network.restoreAll()
+    this.reconnect?.()
+    this.reconnect = null
     for (const id of brokers) {
       if (world.node(id).incarnation === null) world.start(id)
       else world.thaw(id)

@@ -11,7 +11,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, textsOf } from '../../../sim/cluster-requests.ts'
-import type { ClusterWorldOptions } from '../../../sim/cluster-world.ts'
+import type { ClusterWorld, ClusterWorldOptions } from '../../../sim/cluster-world.ts'
 import { replicaOn } from '../../../sim/combined/context.ts'
 import { readReplicas } from '../../../sim/combined/replica-reader.ts'
 import {
@@ -25,6 +25,13 @@ import {
   untilRecovered,
 } from '../../../sim/transaction-loss/cluster.ts'
 import { Producer, type Protocol } from '../../../sim/transaction-loss/producer.ts'
+
+/** Kills the node. Partition 1 and the group's offsets lose the marker of the second transaction. */
+function loseSecondMarkers(world: ClusterWorld): void {
+  world.kill(1)
+  dropBatchesFrom(world, 1, { topic, partition: 1 }, 3)
+  dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
+}
 
 async function start(
   protocol: Protocol,
@@ -113,9 +120,7 @@ for (const protocol of [1, 2] as const) {
     await commit(producer)
     await begin(producer, 2)
     const end = await commit(producer)
-    world.kill(1)
-    dropBatchesFrom(world, 1, { topic, partition: 1 }, 3)
-    dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
+    loseSecondMarkers(world)
     await recoverFrom(end)
     assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [['1', '2'], ['1', '2'], 2])
   })
@@ -203,9 +208,7 @@ test('a PrepareCommit commits its transaction if only a producer snapshot knows 
   await restart()
   await begin(producer, 2)
   const end = await commit(producer)
-  world.kill(1)
-  dropBatchesFrom(world, 1, { topic, partition: 1 }, 3)
-  dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
+  loseSecondMarkers(world)
   await recoverFrom(end)
   assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [['1', '2'], ['1', '2'], 2])
 })
