@@ -132,6 +132,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       reportedLogs: new ReportedLogs(image),
       shrinks: new UnconfirmedShrinks(),
       transferReadiness: new Map(),
+      transfers: this.transfers,
       restores: new OpenRestores(image, entropy),
       timelineReports: new TimelineReports(image),
       topicRules: new Map(),
@@ -290,7 +291,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.nextExpiry()?.at ?? NEVER,
       this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
-      this.transfers.delaysElections ? this.transfers.nextRoundAt : this.nextRebalance,
+      this.transfers.nextRoundAt,
+      this.nextRebalance,
       this.nextUncleanRound,
       this.recovery.nextRoundAt,
       this.repair?.nextRoundAt ?? NEVER,
@@ -336,8 +338,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.repair.runRound(now, out)
     } else if (this.transfers.nextRoundAt <= now) {
       this.transfers.runRound(this.state, now, out)
-      this.nextRebalance = Math.max(this.nextRebalance, now)
-    } else if (this.nextRebalance <= now && !this.transfers.delaysElections) {
+    } else if (this.nextRebalance <= now) {
       const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs
     } else {

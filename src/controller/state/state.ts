@@ -48,6 +48,8 @@ export interface ControllerState {
   readonly shrinks: UnconfirmedShrinks
   /** The `transferReadinessField` of each broker's last heartbeat. Kafka and earlier releases have no entry. */
   readonly transferReadiness: Map<NodeId, boolean>
+  /** `UnconfirmedTransfers` implements it. */
+  readonly transfers: { awaitsLeaderOf(partition: PartitionImage): boolean }
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */

@@ -15,7 +15,7 @@ import { checkRule } from '../violation.ts'
 import type { Writer } from './writer.ts'
 import { topic, WrittenCluster } from './written-cluster.ts'
 
-const stepKinds = ['move', 'removeLeader', 'restart', 'hastyRestart', 'maintenance', 'drain'] as const
+const stepKinds = ['move', 'removeLeader', 'cancel', 'restart', 'hastyRestart', 'maintenance', 'drain'] as const
 type Step = (typeof stepKinds)[number]
 
 export interface PlannedWorkOptions {
@@ -111,6 +111,8 @@ class PlannedWorkRun {
         return this.moveTo(partition, this.cluster.pickBrokers(this.options.replicationFactor))
       case 'removeLeader':
         return this.removeLeader(partition, followers)
+      case 'cancel':
+        return this.cancelUnderNewLeader(partition)
       case 'restart':
         return this.restartInTurn([...followers, leader], () => this.cluster.untilInSync())
       case 'hastyRestart':
@@ -143,6 +145,24 @@ class PlannedWorkRun {
     await this.moveTo(partition, partition.replicas)
   }
 
+  /** The second new replica is stopped, so the move cannot complete. */
+  private async cancelUnderNewLeader({ partition, replicas }: PartitionImage): Promise<void> {
+    const { cluster } = this
+    const [next, absent] = cluster.world.brokerIds.filter((id) => !replicas.includes(id))
+    if (next === undefined || absent === undefined) return
+    const until = (missing: string, holds: (it: PartitionImage) => boolean): Promise<void> =>
+      eventually(cluster.world, 'REP-15', () => (cluster.partitions.some((it) => it.partition === partition && holds(it)) ? null : missing))
+    await this.restart(absent, async () => {
+      await reassign(this.admin, [{ topic, partition, to: [next, absent] }])
+      await until('the new replica is not in sync', (it) => it.isr.includes(next))
+      await electPreferredLeaders(this.admin, [{ topic, partition }])
+      await until('the new replica does not lead', (it) => it.leader === next)
+      await sleep(cluster.world, 200)
+      await reassign(this.admin, [{ topic, partition, to: null }])
+      await until('the cancellation runs', (it) => it.replicas.length === replicas.length)
+    })
+  }
+
   private async restartInTurn(ids: readonly NodeId[], untilNextMayStop: () => Promise<void>): Promise<void> {
     for (const id of ids) {
       await this.restart(id)
@@ -156,12 +176,13 @@ class PlannedWorkRun {
     await this.restartInTurn([follower, leader], () => sleep(this.cluster.world, 100))
   }
 
-  private async restart(id: NodeId): Promise<void> {
+  private async restart(id: NodeId, meanwhile?: () => Promise<void>): Promise<void> {
     const { world, prng } = this.cluster
     const node = world.node(id)
     if (node.incarnation === null) return
     await world.stopRoles(id, node.incarnation)
     world.kill(id)
+    await meanwhile?.()
     await sleep(world, prng.between(100, 1_500))
     const incarnation = world.start(id)
     await eventually(world, 'REP-15', () => (incarnation.started ? null : `node ${id} has not started`))

@@ -19,7 +19,7 @@ test('moving a sole replica below min.insync.replicas loses no record with acks=
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`${quorum}: no planned change of the leader loses a record with acks=1`, async () => {
-    const steps = ['drain', 'maintenance', 'removeLeader', 'move', 'restart', 'hastyRestart'] as const
+    const steps = ['drain', 'maintenance', 'removeLeader', 'cancel', 'move', 'restart', 'hastyRestart'] as const
     check(await runPlannedWork(2, { overrides: { quorum, steps, replicationFactor: 2, minIsr: 2, replicationDelayMs: 25 } }))
   })
 }

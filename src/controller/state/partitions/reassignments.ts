@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { recordsPerRequestMax } from '../settings.ts'
-import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, type RecordBatch, topicRules, uncleanElectionAllowed } from '../state.ts'
 import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
@@ -104,10 +104,16 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
     return refused('INVALID_REPLICA_ASSIGNMENT', `Unable to revert partition assignment for ${name} to ${shared}. Reassign it instead.`)
   }
   const isr = partition.isr.filter((replica) => replicas.includes(replica))
-  const back = { replicas, adding: [], removing: [] }
-  if (isr.length > 0) return { ...back, isr }
-  const message = `Unable to revert partition assignment for ${topic.name}:${partition.partition} because it would require an unclean leader election.`
-  return refused('INVALID_REPLICA_ASSIGNMENT', message)
+  if (isr.length === 0) {
+    const message = `Unable to revert partition assignment for ${topic.name}:${partition.partition} because it would require an unclean leader election.`
+    return refused('INVALID_REPLICA_ASSIGNMENT', message)
+  }
+  // A new replica that leads is removed like any leader, when the ISR has its acks=1 records. That removal needs the minimum ISR.
+  const { leader } = partition
+  const hasMinIsr = isr.length >= Math.min(topicRules(state, topic).minIsr, replicas.length)
+  if (partition.addingReplicas.includes(leader) && hasMinIsr)
+    return { replicas: [...replicas, leader], isr: [...isr, leader], adding: [], removing: [leader] }
+  return { replicas, isr, adding: [], removing: [] }
 }
 
 /** ListPartitionReassignments (46) v0. Null topics select all ongoing reassignments. */

@@ -116,14 +116,17 @@ export const leaderChangeMutants = [
     name: 'an election follows a new order of replicas at once',
     history: roundTrip,
     rule: 'REP-18',
+    edits: [{ file: 'controller/state/partitions/elect-leaders.ts', find: 'state.transfers.awaitsLeaderOf(partition)', replace: 'false' }],
+    detectors: [{ test: 'controller/state/partitions/leader-transfers.test.ts' }],
+  },
+  {
+    name: 'a cancellation removes the leader at once',
+    history: roundTrip,
+    rule: 'REP-18',
     edits: [
-      {
-        file: 'controller/state/controller-state-machine.ts',
-        find: "command.api === 'electLeaders' && this.transfers.delaysElections",
-        replace: 'false',
-      },
+      { file: 'controller/state/partitions/reassignments.ts', find: 'includes(leader) && hasMinIsr', replace: 'includes(leader) && false' },
     ],
-    detectors: [plannedWork('drain')],
+    detectors: [plannedWork('cancel')],
   },
   {
     name: 'a leader whose disk has stalled waits for a demotion',
