@@ -5,9 +5,32 @@
 
 /** @type {Record<string, string[]>} */
 export const testsByFile = {
+  // Which log wins after a data loss
+  'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/unclean-recovery.test.ts'],
+
+  // Who is in the ISR, and who may lead
   'src/broker/replication/follower-progress.ts': ['src/broker/replication/follower-progress.test.ts'],
   'src/broker/replication/truncation.ts': ['src/broker/replication/truncation.test.ts'],
+
+  // What a restart keeps
+
+  // What retention and compaction may delete
   'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],
   'src/broker/tiered-storage/topics/stored-offsets.ts': ['src/broker/tiered-storage/topics/stored-offsets.test.ts'],
-  'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/unclean-recovery.test.ts'],
+
+  // How a transaction ends after a move or a loss
+
+  // When a job is finished
+
+  // Where a consumer continues, and what it commits
+
+  // Whether a batch is sent again
+
+  // What a backup copies, and with which key
+
+  // Which backups are kept or restored
+
+  // What creating a queue changes
+
+  // Whether a host may be changed
 }
