@@ -22,11 +22,13 @@ interface RequestOptions {
   readonly partitions?: readonly (readonly [partition: number, fetchOffset: number])[]
   readonly forgotten?: readonly number[]
   readonly topic?: string
+  readonly replicaId?: number
 }
 
-function request({ id = 0, epoch = 0, partitions = [], forgotten = [], topic = '' }: RequestOptions): FetchRequest {
+function request({ id = 0, epoch = 0, partitions = [], forgotten = [], topic = '', replicaId = -1 }: RequestOptions): FetchRequest {
   const names = topic === '' ? { topicId: topicA } : { topic }
   return toRequest({
+    replicaState: { replicaId, replicaEpoch: -1 },
     maxWaitMs: 0,
     minBytes: 1,
     sessionId: id,
@@ -102,6 +104,36 @@ test('an unchanged partition becomes a candidate again only when it is touched',
   assert.deepEqual(indexes(next), [1])
   assert.deepEqual(respondedPartitions(next.respond(read(next, some(1)), 2)), [1])
 })
+
+for (const [kind, lateEpoch] of [
+  ['full', 0],
+  ['sessionless', -1],
+] as const) {
+  test(`after a late ${kind} fetch, the next request of that follower's session reads the partition again`, () => {
+    const sessions = newSessions()
+    const open = (options: RequestOptions): FetchContext => sessions.open(request(options), withIds, true, 0)
+    const [waiting, other] = [2, 3].map((replicaId) => {
+      const full = open({ replicaId, partitions: [[0, 5], [1, 5]] }) // prettier-ignore
+      const { sessionId: id } = full.respond(read(full), 0)
+      const context = open({ replicaId, id, epoch: 1 })
+      context.markRead(read(context))
+      return { replicaId, id, context }
+    })
+    assert(waiting !== undefined && other !== undefined)
+    const late = open({ replicaId: 2, epoch: lateEpoch, partitions: [[1, 3]] })
+    late.respond(read(late, some(1)), 0)
+    const fetchOffsets = ({ replicaId, id }: typeof waiting, epoch: number): number[][] => {
+      const context = open({ replicaId, id, epoch })
+      const results = read(context)
+      context.respond(results, 0)
+      return results.map(({ partition }) => [partition.partition, partition.fetchOffset])
+    }
+    assert.deepEqual(indexes(waiting.context), [], 'a fetch acknowledges only on arrival')
+    assert.deepEqual(fetchOffsets(waiting, 2), [[1, 5]])
+    assert.deepEqual(fetchOffsets(waiting, 3), [])
+    assert.deepEqual(fetchOffsets(other, 2), [])
+  })
+}
 
 test('a partition that had records or an error stays a candidate until it has nothing new', () => {
   const sessions = newSessions()

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Entropy } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
-import { type Epoch, type Millis, NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_NODE, NO_UUID, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { type CompactionState, compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponseDraft } from '../../protocol/messages/fetch.ts'
@@ -120,6 +120,7 @@ export class FetchContext {
   /** Marks the candidates that were read without finding changes as clean, so that they are not read again until they are touched. */
   markRead(results: readonly PartitionResult[]): void {
     this.session.putBack(this.taken, results)
+    if (this.session.isFollower) for (const partition of this.taken) this.sessions.interest.onFollowerRead(partition)
     this.taken = []
   }
 
@@ -199,6 +200,8 @@ export class FetchContext {
  * 3. The cache holds at most `slotsMax` sessions. When it is full, a new session evicts a stale one, or one of lower priority: a consumer's
  *    for a follower's, or an old smaller one for a larger one.
  * 4. A consumer's session neither enters the cache nor grows if all sessions would then hold more than `partitionsMax` partitions.
+ * 5. A follower's request skips a partition only if no other session or request of that follower has read it since. The leader believes
+ *    the last position that it read, and a request from a closed connection can arrive late with an old one.
  */
 export class FetchSessions {
   readonly options: FetchSessionsOptions
@@ -455,6 +458,11 @@ export class SessionPartition {
     return data.highWatermark !== this.sentHighWatermark
   }
 
+  /** `other` is an entry for the same partition, in any follower's session. */
+  onFollowerRead(other: SessionPartition): void {
+    if (other !== this && other.session.replicaId === this.session.replicaId) this.session.markOverwritten(this)
+  }
+
   touched(kind: TouchKind): void {
     const { session } = this
     if (session.isFollower && session.id !== noSessionId && kind === 'highWatermark') return session.deferred.add(this, session.lastUsed)
@@ -507,10 +515,14 @@ class FetchSession {
   waiter: FetchWaiter | null = null
   /** The sender of the latest request. */
   client = anyClient
+  /** Negative for a consumer. */
+  replicaId: NodeId = NO_NODE
   private readonly topics = new Map<string, Map<number, SessionPartition>>()
   private count = 0
   /** In the order in which they will be read. */
   private dirty = new Set<SessionPartition>()
+  /** Partitions whose position on the leader came from another request. They become dirty with the next request, which acknowledges them. */
+  private readonly overwritten = new Set<SessionPartition>()
   /** Used only for followers. */
   readonly deferred = new DeferredWatermarks<SessionPartition>()
   private maxWaitMs: Millis = 0
@@ -542,6 +554,10 @@ class FetchSession {
     this.dirty.add(partition)
   }
 
+  markOverwritten(partition: SessionPartition): void {
+    this.overwritten.add(partition)
+  }
+
   /** Takes the partitions whose deferred high watermark must be sent now. */
   takeOverdue(now: Millis): readonly SessionPartition[] {
     return this.deferred.takeUntil(now - this.maxWaitMs)
@@ -550,6 +566,12 @@ class FetchSession {
   /** Applies the request's added, changed and forgotten partitions. */
   update(request: FetchRequest, names: TopicNames, interest: FetchInterest): void {
     this.maxWaitMs = request.maxWaitMs
+    // Each version has one of the two fields, and the other is -1.
+    this.replicaId = Math.max(request.replicaId, request.replicaState.replicaId)
+    for (const partition of this.overwritten) {
+      this.overwritten.delete(partition)
+      this.dirty.add(partition)
+    }
     for (const topic of request.topics) this.updateTopic(topic, names, interest)
     for (const topic of request.forgottenTopicsData) {
       for (const partition of topic.partitions) this.forget(this.keyOf(topic), partition, interest)
@@ -671,5 +693,11 @@ class FetchInterest {
     const interested = this.topics.get(topicId)?.get(partition)
     if (interested === undefined) return
     for (const each of interested) each.touched(kind)
+  }
+
+  onFollowerRead(read: SessionPartition): void {
+    const interested = this.topics.get(read.topicId)?.get(read.partition)
+    if (interested === undefined) return
+    for (const each of interested) each.onFollowerRead(read)
   }
 }

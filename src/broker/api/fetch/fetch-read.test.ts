@@ -160,6 +160,24 @@ test('a follower fetch that adds a partition to its session returns immediately,
   assert.deepEqual(await timed(sessionId, 2, other), { sessionId, returned: [], waited: true })
 })
 
+test('an idle follower stays in the ISR after a fetch from its previous connection arrives late', async () => {
+  const lagMs = 2_000
+  const world = new ClusterWorld(2, 13, { 'replica.lag.time.max.ms': `${lagMs}` })
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 2)
+  const [leader = -1, replicaId = -1] = world.partition('t', 0)?.replicas ?? []
+  for (const text of ['a', 'b']) assert.equal((await produceRaw(world, leader, at, batchOf(text))).errorCode, ErrorCode.NONE)
+  await world.clock.advance(lagMs / 2)
+  const before = world.partition('t', 0)
+  assert.equal(before?.isr.length, 2)
+  const replicaState = { replicaId, replicaEpoch: -1 }
+  const topics = [{ topicId, partitions: [{ partition: 0, currentLeaderEpoch: 0, fetchOffset: 1, partitionMaxBytes: 1000 }] }]
+  const late = await ask(world, leader, apis.fetch, { replicaState, maxWaitMs: 0, minBytes: 0, sessionEpoch: 0, topics })
+  assert.equal(late.responses[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
+  await world.clock.advance(3 * lagMs)
+  assert.equal(world.partition('t', 0)?.partitionEpoch, before.partitionEpoch)
+})
+
 /** A leader whose follower is stopped, and a function that fetches in that follower's name. */
 async function leaderAlone(seed: number, configs: Readonly<Record<string, string>>) {
   const world = new ClusterWorld(3, seed)

@@ -90,6 +90,13 @@ export const clusterMutants = [
     detectors: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
   },
   {
+    name: "a follower's session does not correct the offset of a late fetch",
+    history: 'Found by simulation: an idle follower that has all records leaves the ISR',
+    rule: 'REP-15',
+    edits: [{ file: 'broker/replication/fetch-sessions.ts', find: 'this.overwritten.add(partition)', replace: '' }],
+    detectors: [{ test: 'broker/api/fetch/fetch-read.test.ts' }],
+  },
+  {
     name: 'an idle follower outside the ISR does not repeat its fetch offset',
     history:
       'Found by simulation: a leader learns late that a replica left the ISR and forgets that it caught up, and no later fetch corrects this',
