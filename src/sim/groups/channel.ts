@@ -80,10 +80,12 @@ export class Channel {
       if (!to.actor.isUp || to.actor.incarnation !== incarnation) return this.maybeNotice(call, over)
       if (to.actor.pausedUntil <= scheduler.now) return this.arrive(call, copy, over)
       to.unread.add(call.command)
-      scheduler.afterFor(to.actor, 0, () => {
+      const read = (): void => {
         to.unread.delete(call.command)
         this.arrive(call, copy, over)
-      })
+      }
+      if (this.options.resumesWithTimers) scheduler.afterResume(to.actor, read)
+      else scheduler.afterFor(to.actor, 0, read)
     })
   }
 

@@ -115,7 +115,7 @@ export class Faults {
     const ms = scheduler.between(100, 6000)
     scheduler.trace(`${broker.actor.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('broker freezes')
-    broker.actor.pausedUntil = scheduler.now + ms
+    broker.actor.pauseUntil(scheduler.now + ms)
     if (ms > noticeMaxMs && scheduler.random.chance(0.7)) this.electLater(broker)
   }
 
@@ -156,7 +156,7 @@ export class Faults {
     const ms = Math.min(world.scheduler.between(0.2, 3) * world.options.sessionTimeoutMs, calmAt - world.scheduler.now)
     world.scheduler.trace(`${member.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('member freezes')
-    member.link.actor.pausedUntil = world.scheduler.now + ms
+    member.link.actor.pauseUntil(world.scheduler.now + ms)
   }
 
   // --- topics and time ---

@@ -102,7 +102,14 @@ export const injectedBugs: Readonly<Record<string, InjectedBug>> = {
   'a paused coordinator expires members whose heartbeats it has not read': {
     bugs: tampering(() => ({ isNeverLate: true })),
     kinds: ['consumer'],
-    world: { brokerFreezeEveryMs: 3000, moveEveryMs: 0, brokerCrashEveryMs: 0, sessionTimeoutMs: 2000, heartbeatIntervalMs: 300 },
+    world: {
+      brokerFreezeEveryMs: 3000,
+      resumesWithTimers: true,
+      moveEveryMs: 0,
+      brokerCrashEveryMs: 0,
+      sessionTimeoutMs: 2000,
+      heartbeatIntervalMs: 300,
+    },
     seedsMax: 30,
   },
   'offsets expire while a member is subscribed': {

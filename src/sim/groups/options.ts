@@ -41,6 +41,11 @@ export interface GroupsOptions {
   readonly moveEveryMs: Millis
   readonly brokerCrashEveryMs: Millis
   readonly brokerFreezeEveryMs: Millis
+  /**
+   * After a pause, a broker runs its overdue timers before it reads requests, as an event loop does that was stopped while it waited.
+   * Otherwise both run in the order in which they became due.
+   */
+  readonly resumesWithTimers: boolean
   readonly churnEveryMs: Millis
   readonly topicsEveryMs: Millis
   readonly expireEveryMs: Millis
@@ -78,6 +83,7 @@ export function drawOptions(seed: number): GroupsOptions {
     assignmentIntervalMs: prng.pick([0, 0, 200, 1000]),
     commitEveryMs: prng.pick([150, 400, 1000]),
     offsetsRetentionMs: prng.pick([4_000, 12_000, 7 * 24 * 3600 * 1000]),
+    resumesWithTimers: prng.chance(2 / 3),
   }
 }
 

@@ -14,6 +14,11 @@ export class Actor {
     this.name = name
   }
 
+  /** Never shortens a pause. Events that are already delayed wait for its end, and later ones must not overtake them. */
+  pauseUntil(time: Millis): void {
+    this.pausedUntil = Math.max(this.pausedUntil, time)
+  }
+
   crash(): void {
     this.isUp = false
     this.incarnation += 1
@@ -56,6 +61,11 @@ export class Scheduler {
   /** Schedules an event that is dropped if the actor crashes, and delayed while it is paused. */
   afterFor(actor: Actor, delay: Millis, run: () => void): void {
     this.queue.after(delay, run, actor)
+  }
+
+  /** Schedules an event for the end of the actor's pause, after all the events that the pause has delayed. */
+  afterResume(actor: Actor, run: () => void): void {
+    this.afterFor(actor, 0, () => this.afterFor(actor, 0, run))
   }
 
   /** Runs all events up to `until`, and calls `check` after each. */

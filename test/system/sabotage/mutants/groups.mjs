@@ -7,7 +7,14 @@ const groups = (seeds, kinds, overrides) => ({
 const classic = ['classic']
 const consumer = ['consumer']
 /** Brokers pause, and no other fault can remove a member. */
-const frozen = { brokerFreezeEveryMs: 3000, moveEveryMs: 0, brokerCrashEveryMs: 0, sessionTimeoutMs: 2000, heartbeatIntervalMs: 300 }
+const frozen = {
+  brokerFreezeEveryMs: 3000,
+  resumesWithTimers: true,
+  moveEveryMs: 0,
+  brokerCrashEveryMs: 0,
+  sessionTimeoutMs: 2000,
+  heartbeatIntervalMs: 300,
+}
 
 const host = 'base/state-machine/state-machine-host.ts'
 const reconcile = 'coordinators/groups/consumer/reconcile.ts'
@@ -248,7 +255,7 @@ export const groupsMutants = [
         replace: '',
       },
     ],
-    detectors: [groups(100, consumer, frozen)],
+    detectors: [groups(100, consumer, frozen), { test: 'coordinators/groups/group-state-machine.test.ts' }],
   },
   {
     name: 'a recreated topic inherits the offsets of the deleted one',

@@ -129,6 +129,13 @@ export class Coordinator {
     assert.fail('deadlines keep firing without end')
   }
 
+  /** Advances the clock while nothing runs, as during SIGSTOP, and then runs the overdue deadlines. */
+  pause(ms: Millis): void {
+    this.now += ms
+    this.wall += ms
+    this.advance(0)
+  }
+
   setTopics(...topics: readonly GroupTopic[]): void {
     this.topics = topics
     this.applyDecision(
