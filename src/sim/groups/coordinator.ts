@@ -5,6 +5,7 @@ import { refusedReply } from '../../coordinators/groups/replies.ts'
 import type { GroupsDeps } from '../../coordinators/groups/state.ts'
 import { type HostedStateMachine, type StateMachineLog, StateMachineHost } from '../../base/state-machine/state-machine-host.ts'
 import type { BugSwitches } from './bug-switches.ts'
+import { observedStateMachine } from './observed-state-machine.ts'
 import { decodeBatch, type LogCopy, type StoredBatch } from './replicated-log.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
 
@@ -20,7 +21,7 @@ export interface CoordinatorDeps {
   append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupLogRecord[], cause: GroupCommand | null): StoredBatch
   onActive(coordinator: SimulatedCoordinator, copy: LogCopy): void
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void
-  onResponded(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void
+  onReplyDecided(copy: LogCopy, command: GroupCommand, reply: GroupReply): void
 }
 
 export interface CoordinatorBroker {
@@ -79,8 +80,11 @@ export class SimulatedCoordinator {
   }
 
   private newHost(): Host {
+    const onReply = (command: GroupCommand, reply: GroupReply): void => {
+      if (this.state.kind === 'active') this.deps.onReplyDecided(this.state.copy, command, reply)
+    }
     return new StateMachineHost<GroupCommand, GroupLogRecord, GroupReply>({
-      create: () => this.deps.createStateMachine(this.broker),
+      create: () => observedStateMachine(this.deps.createStateMachine(this.broker), onReply),
       refuse: (command) => refusedReply(command, 'NOT_COORDINATOR'),
       commitTimeout: { afterMs: this.deps.commitTimeoutMs, respond: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },
     })
@@ -162,12 +166,8 @@ export class SimulatedCoordinator {
     if (state.kind === 'idle') return refuse('NOT_COORDINATOR')
     if (state.kind === 'loading') return refuse('COORDINATOR_LOAD_IN_PROGRESS')
     const { copy } = state
-    const { now } = this.deps.scheduler
     this.deps.onDecided(this, command)
-    this.decide(this.host, command, (reply) => {
-      this.deps.onResponded(copy, command, reply, now)
-      respond({ reply, deposedAt: copy.deposedAt })
-    })
+    this.decide(this.host, command, (reply) => respond({ reply, deposedAt: copy.deposedAt }))
   }
 
   private decide(host: Host, command: GroupCommand, respond: (reply: GroupReply) => void): void {

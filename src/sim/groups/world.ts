@@ -220,10 +220,11 @@ export class World implements CoordinatorDeps, MemberDeps {
     )
   }
 
-  onResponded(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void {
+  onReplyDecided(copy: LogCopy, command: GroupCommand, reply: GroupReply): void {
     if (command.api !== 'consumerGroupHeartbeat' || reply.api !== 'consumerGroupHeartbeat') return
     const { groupId, memberId, memberEpoch } = command.request
-    if (reply.response.errorCode === ErrorCode.NONE && memberEpoch >= 0) this.checker.onHeartbeat(copy, groupId, memberId, decidedAt)
+    if (reply.response.errorCode === ErrorCode.NONE && memberEpoch >= 0)
+      this.checker.onHeartbeat(copy, groupId, memberId, this.scheduler.now)
   }
 
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void {
