@@ -83,15 +83,15 @@ test('an ordinary failover fences nobody, and a producer continues after its id 
   assert.equal(coordinator.call(init(producer(1))), 'NONE 10:0')
 })
 
-test('a recovery of the metadata fences nobody, but a loss after it does', () => {
-  const coordinator = withStored(ongoing, 2)
+test('a zombie stays fenced if a loss takes every record since a recovery of the metadata', () => {
+  const coordinator = withStored({})
   coordinator.leaderEpoch += recoveryGaps.epochs
   coordinator.loseRecords()
   coordinator.advance(0)
-  assert.deepEqual([coordinator.call(add(producer(0), [1])), coordinator.recovered], ['NONE', []])
-  coordinator.loseRecords()
+  assert.match(coordinator.call(init()), /^NONE/)
+  coordinator.loseRecords(1)
   coordinator.advance(0)
-  assert.deepEqual(coordinator.recovered, ['id', 'id 1'])
+  assertFenced(coordinator, producer(0))
 })
 
 test('a forgotten id is fenced until it would have expired, and a failover does not extend that time', () => {

@@ -9,7 +9,6 @@
 // InitProducerId a new producer id.
 import { assert, unreachable } from '../../base/assert.ts'
 import { type Epoch, NO_EPOCH, type Timestamp } from '../../base/units.ts'
-import { isBeforeRecovery } from '../../metadata/quorum-recovery.ts'
 import type { ListedOwner } from '../../protocol/messages/move-transactions.ts'
 import type { ProducerCommand } from './commands.ts'
 import type { TransactionsDeps } from './deps.ts'
@@ -24,16 +23,6 @@ import { NO_PRODUCER_EPOCH, NO_START_TIMESTAMP, noMove, producerEpochMax, type T
  * - `committing`: the record stays until its markers are written, so that the next coordinator doubts it too. The fence follows.
  */
 export type Situation = 'idle' | 'uncommitted' | 'committing'
-
-/**
- * Returns the leader epoch before which records are in doubt. `lossyEpoch` is the partition's last one that began with an unclean
- * election, and `logEpochs` are those of the log's batches. A recovery of the metadata makes every election unclean, also of an intact log.
- * Its election follows a gap in the epochs, and is no evidence of a loss.
- */
-export function firstTrustedEpoch(lossyEpoch: Epoch, logEpochs: Iterable<Epoch>): Epoch {
-  const earlier = [...logEpochs].filter((it) => it < lossyEpoch)
-  return earlier.every((it) => isBeforeRecovery(it, lossyEpoch)) ? NO_EPOCH : lossyEpoch
-}
 
 /** The partition's last lossy election. */
 export interface Loss {

@@ -26,7 +26,7 @@ import { completed, epochBumpVersion, isPrepared, type TransactionMetadata } fro
 import { copyOwner, interrupt, listOwners } from './link-commands.ts'
 import { movedProducerOutcome, withClaim } from './moved-producers.ts'
 import { recordBytesMax, type StoredBatch, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
-import { fenceAll, firstTrustedEpoch, type Loss, lossOf, mayBeZombie, situationOf } from './recovery.ts'
+import { fenceAll, type Loss, lossOf, mayBeZombie, situationOf } from './recovery.ts'
 import { errorReply, type Outcome, rejected } from './replies.ts'
 
 /** A request waits this long for the markers of its id's previous transaction, and then gets CONCURRENT_TRANSACTIONS. */
@@ -250,11 +250,10 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   private activate(lossyEpoch: Epoch): void {
     this.isActive = true
-    const trustedFrom = firstTrustedEpoch(lossyEpoch, this.loadedEpochs.keys())
     const wallTime = this.deps.wallTime()
     this.loss = lossOf(lossyEpoch, this.loadedEpochs, wallTime)
     for (const [transactionalId, { metadata, batch }] of this.transactions) {
-      if (batch !== undefined && batch.leaderEpoch < trustedFrom) {
+      if (batch !== undefined && batch.leaderEpoch < lossyEpoch) {
         if (situationOf(metadata) !== 'committing') this.unfenced.add(transactionalId)
         this.store(transactionalId, metadata, batch)
         continue

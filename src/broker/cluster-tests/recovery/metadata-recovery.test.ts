@@ -28,6 +28,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../../sim/disk-image.ts'
+import { dropBatchesFrom } from '../../../sim/transaction-loss/cluster.ts'
 import { avro, registryProperties, send } from '../../schema-registry/fixture.test.ts'
 
 const controller = 1
@@ -354,7 +355,7 @@ test('reassignments that were in progress at the backup or at the restore lose n
   assert.deepEqual((await cluster.health()).problems, [])
 })
 
-test('offsets and open transactions survive a recovery, but a deleted topic returns without its offsets', async () => {
+test('a recovery keeps offsets and decided transactions, aborts open ones, and returns a deleted topic without its offsets', async () => {
   const cluster = await started(2, {
     'offsets.topic.num.partitions': '1',
     'offsets.topic.replication.factor': '2',
@@ -374,20 +375,31 @@ test('offsets and open transactions survive a recovery, but a deleted topic retu
   const topics = names.map((name) => ({ name, partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }))
   await ask(world, groups(), apis.offsetCommit, { groupId: 'g', memberId: '', generationIdOrMemberEpoch: -1, topics }, 9)
   await cluster.admin((client) => deleteTopic(client, { name: 'deleted', id: deleted }))
-  const transactionalId = 'open'
-  const { producerId, producerEpoch } = await ask(world, transactions(), apis.initProducerId, {
-    transactionalId,
-    transactionTimeoutMs: 60_000,
-  })
-  const header = { producerId, producerEpoch, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }
-  const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from('b') }]) }] }]
-  await ask(world, world.leaderOf('t', 0), apis.produce, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, 12)
+  const begin = async (transactionalId: string) => {
+    const { producerId, producerEpoch } = await ask(world, transactions(), apis.initProducerId, {
+      transactionalId,
+      transactionTimeoutMs: 60_000,
+    })
+    const header = { producerId, producerEpoch, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }
+    const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from('b') }]) }] }]
+    await ask(world, world.leaderOf('t', 0), apis.produce, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, 12)
+    return { transactionalId, producerId, producerEpoch }
+  }
+  const [open, decided] = [await begin('open'), await begin('decided')]
+  assert.equal((await ask(world, transactions(), apis.endTxn, { ...decided, committed: true })).errorCode, ErrorCode.NONE)
   await restore()
+  // Only the decision commits the transaction: its marker and the CompleteCommit record are gone.
+  await cluster.restart(() => {
+    for (const id of cluster.brokers) {
+      dropBatchesFrom(world, id, { topic: 't', partition: 0 }, 3)
+      dropBatchesFrom(world, id, { topic: TRANSACTIONS_TOPIC, partition: 0 }, world.recordsOf(id, TRANSACTIONS_TOPIC, 0).length - 1)
+    }
+  })
   await cluster.recover()
   await world.clock.advance(8_000)
 
-  const ended = await ask(world, transactions(), apis.endTxn, { transactionalId, producerId, producerEpoch, committed: true })
-  assert.equal(ended.errorCode, ErrorCode.NONE)
+  const ended = await ask(world, transactions(), apis.endTxn, { ...open, committed: true })
+  assert.equal(ended.errorCode, ErrorCode.PRODUCER_FENCED)
   await world.clock.advance(1_000)
   const fetch = {
     maxWaitMs: 0,
@@ -396,7 +408,11 @@ test('offsets and open transactions survive a recovery, but a deleted topic retu
     topics: [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }],
   }
   const read = (await ask(world, world.leaderOf('t', 0), apis.fetch, fetch, 12)).responses[0]?.partitions[0]
-  assert.deepEqual([read?.lastStableOffset, read?.abortedTransactions], [3, []])
+  assert.equal(read?.lastStableOffset, read?.highWatermark)
+  assert.deepEqual(
+    read?.abortedTransactions?.map((it) => [it.producerId, it.firstOffset]),
+    [[open.producerId, 1]],
+  )
   assert.equal(await cluster.values('deleted'), '')
   const request = { groups: [{ groupId: 'g', topics: names.map((name) => ({ name, partitionIndexes: [0] })) }] }
   const [group] = (await ask(world, groups(), apis.offsetFetch, request, 9)).groups

@@ -10,14 +10,14 @@ export const transactionRecoveryMutants = [
     name: 'a coordinator trusts its log after an unclean election',
     history: 'Odradek 0.7.0: after a power loss, an application was fenced once for each lost transaction',
     rule: 'T-11',
-    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < trustedFrom', replace: 'false' }],
+    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < lossyEpoch', replace: 'false' }],
     detectors: [simulated, unit],
   },
   {
     name: 'every failover counts as a loss',
     history: 'Hypothetical: the recovery is tied to a new coordinator, not to evidence',
     rule: 'T-12',
-    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < trustedFrom', replace: 'true' }],
+    edits: [{ file: 'coordinators/transactions/transaction-state-machine.ts', find: 'batch.leaderEpoch < lossyEpoch', replace: 'true' }],
     detectors: [simulatedKills, unit],
   },
   {
@@ -149,11 +149,15 @@ export const transactionRecoveryMutants = [
     detectors: [scripted],
   },
   {
-    name: 'a recovery of the metadata counts as a loss',
-    history: 'Found by a test: its elections are unclean, so intact transactions were aborted',
-    rule: 'T-12',
+    name: 'a loss after a gap in the epochs is taken for a recovery of the metadata',
+    history: 'Found by a review: a zombie was accepted when a loss took every record since such a recovery',
+    rule: 'T-11',
     edits: [
-      { file: 'coordinators/transactions/recovery.ts', find: 'earlier.every((it) => isBeforeRecovery(it, lossyEpoch))', replace: 'false' },
+      {
+        file: 'coordinators/transactions/transaction-state-machine.ts',
+        find: 'batch.leaderEpoch < lossyEpoch',
+        replace: 'batch.leaderEpoch < lossyEpoch && lossyEpoch - batch.leaderEpoch < 500_000',
+      },
     ],
     detectors: [unit],
   },
