@@ -323,8 +323,8 @@ export class HostedPartition implements Sleeper {
 
   /** Ends a producer's transaction, and revokes its verification guards. This broker must be the leader. @throws DiskError, with nothing changed */
   appendMarker(marker: TransactionMarker, now: Timestamp): AppendOutcome {
-    const { transactionVersion, lowestNumber, foundCommit } = marker
-    const origin = { kind: 'coordinator', transactionVersion, lowestNumber, foundCommit } as const
+    const { transactionVersion, lowestNumber, foundCommit, expectedEntry } = marker
+    const origin = { kind: 'coordinator', transactionVersion, lowestNumber, foundCommit, expectedEntry } as const
     const outcome = this.appendAsLeader(endTransactionBatch(marker, now), now, false, origin)
     if (outcome.kind !== 'refused') this.verificationGuards?.onMarker(marker)
     return outcome

@@ -1,6 +1,6 @@
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import type { Epoch } from '../../base/units.ts'
-import type { FoundCommit } from '../../log/producers/producer-state.ts'
+import type { FoundCommit, ProducerEntry } from '../../log/producers/producer-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EndTransactionMarker } from '../../protocol/records/control-batches.ts'
 import type { HostedPartition } from './hosted-partition.ts'
@@ -12,6 +12,8 @@ export interface TransactionMarker extends EndTransactionMarker {
   readonly lowestNumber?: number | undefined
   /** The leader adds this to compare with `lowestNumber`. */
   readonly foundCommit?: FoundCommit | undefined
+  /** In the leader's own abort: the producer's entry before the coordinators were asked. Any later batch or marker voids the abort. */
+  readonly expectedEntry?: ProducerEntry | undefined
 }
 
 export interface GuardedProducer {

@@ -1,15 +1,22 @@
-// Aborts the transactions that `__transaction_state` has forgotten (decision 0199).
+// Aborts the transactions that a loss has left open: their coordinator has lost its records, or the partition its marker (decision 0199).
 //
-// The promise: only a transaction that no coordinator can commit is aborted. A producer id is in a coordinator's log before its producer
-// learns it, and no transactional id gets it later. So if every coordinator denies the id after its records were written, no marker
-// will come. Without a response from every coordinator, the transaction stays open.
+// The promise: only records that no coordinator can commit are aborted. A partition joins a transaction before its first batch, and
+// leaves it after its marker. So if no open transaction of the producer has the partition, no marker will come for the batches that were
+// written before the coordinators were asked. Without a response from every coordinator, the transaction stays open.
+//
+//  - If a transactional id still uses the producer id, a later batch may belong to its next transaction, and voids the abort. The marker
+//    keeps the partition's epoch, so the producer continues.
+//  - Otherwise no transactional id gets that producer id again. The marker has the reserved epoch, and fences a zombie that still writes.
 import { transactionFamilies } from '../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { grouped } from '../../base/grouped.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { producerEpochMax } from '../../coordinators/transactions/metadata.ts'
-import { mayUse } from '../../coordinators/transactions/recovery.ts'
+import { mayEnd, mayUse } from '../../coordinators/transactions/recovery.ts'
+import type { ProducerEntry } from '../../log/producers/producer-state.ts'
+import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
+import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { ListedOwner, OwnerFilters } from '../../protocol/messages/move-transactions.ts'
@@ -31,8 +38,8 @@ interface Deps {
 
 interface OpenTransaction {
   readonly partition: HostedPartition
-  readonly producerId: number
-  readonly firstOffset: Offset
+  /** From before the coordinators were asked. */
+  readonly entry: ProducerEntry
 }
 
 const checkIntervalMs: Millis = 2_000
@@ -45,6 +52,8 @@ export class ForgottenTransactions {
   private readonly task: RepeatingTask
   /** The first offset of each partition's oldest open transaction at the previous check. */
   private oldest = new Map<HostedPartition, Offset>()
+  /** Whether any partition of the cluster has had a lossy election. Until then, no check runs. */
+  private hasSeenLoss = false
   private aborted = 0
   private readonly warnings = new LogRateLimiter(warningIntervalMs)
 
@@ -55,9 +64,8 @@ export class ForgottenTransactions {
   }
 
   start(): void {
-    const maybeWake = (): void => this.task.wake(this.isNeeded() ? checkIntervalMs : NEVER)
-    this.context.view.subscribe(maybeWake)
-    maybeWake()
+    this.context.view.subscribe((changes) => this.onMetadata(changes))
+    this.onMetadata(null)
   }
 
   stop(): void {
@@ -68,10 +76,17 @@ export class ForgottenTransactions {
     writer.add(transactionFamilies.forgotten, this.aborted)
   }
 
+  /** `changes` is null for a whole new image. */
+  private onMetadata(changes: ClusterChanges | null): void {
+    this.hasSeenLoss ||=
+      changes === null
+        ? [...this.context.view.image.topics.all()].some((topic) => topic.partitions.some(isLossy))
+        : [...changedPartitions(changes)].some((it) => isLossy(it.after))
+    if (this.isNeeded()) this.task.wake(checkIntervalMs)
+  }
+
   private isNeeded(): boolean {
-    const { image, config } = this.context.view
-    const partitions = image.topics.byName(TRANSACTIONS_TOPIC)?.partitions ?? []
-    return config.transactionAbortForgottenEnable && partitions.some((it) => it !== undefined && it.lossyEpoch !== NO_EPOCH)
+    return this.hasSeenLoss && this.context.view.config.transactionAbortForgottenEnable
   }
 
   private async check(): Promise<Millis> {
@@ -84,28 +99,43 @@ export class ForgottenTransactions {
     return checkIntervalMs
   }
 
-  /** The leader partitions whose oldest transaction has stayed open since the previous check. A mirror's coordinators are its source's. */
+  /** The affected partitions whose oldest transaction has stayed open since the previous check. */
   private stalledPartitions(): readonly HostedPartition[] {
     const before = this.oldest
     this.oldest = new Map()
-    for (const partition of this.deps.hosted.all()) {
-      const oldest = partition.isLeader && !followsSource(partition.mirror) ? partition.log.oldestTransaction() : undefined
+    for (const partition of this.affectedPartitions()) {
+      const oldest = partition.log.oldestTransaction()
       if (oldest !== undefined) this.oldest.set(partition, oldest.currentTxnFirstOffset)
     }
     return [...this.oldest].filter(([partition, offset]) => before.get(partition) === offset).map(([partition]) => partition)
+  }
+
+  /** The leader partitions that may have lost records, or all of them if a coordinator may have. A mirror's coordinators are its source's. */
+  private affectedPartitions(): readonly HostedPartition[] {
+    const { image } = this.context.view
+    const stateTopic = image.topics.byName(TRANSACTIONS_TOPIC)
+    // This broker may lag behind the topic's creation, and would then ask nobody.
+    if (stateTopic === undefined) return []
+    const isStateLossy = stateTopic.partitions.some(isLossy)
+    return [...this.deps.hosted.all()].filter(
+      (it) => it.isLeader && !followsSource(it.mirror) && (isStateLossy || isLossy(image.partition(it.topicId, it.partition))),
+    )
   }
 
   private async abortUnowned(open: readonly OpenTransaction[]): Promise<void> {
     // One request clears all the transactions that are merely long.
     const running = await this.findOwners({ openOnly: true }, open)
     if (running === null) return
-    const byProducer = new Map(grouped(open, (it) => it.producerId))
-    for (const { producerId } of running) byProducer.delete(producerId)
+    const runningByProducer = new Map(grouped(running, (it) => it.producerId))
+    const isOwned = ({ partition, entry }: OpenTransaction): boolean =>
+      runningByProducer.get(entry.producerId)?.some((it) => mayEnd(it, partition)) ?? false
+    const unowned = open.filter((it) => !isOwned(it))
     const aborts: Promise<void>[] = []
-    for (const [producerId, transactions] of byProducer) {
+    for (const [producerId, transactions] of grouped(unowned, (it) => it.entry.producerId)) {
       const owners = await this.findOwners({ usedProducerId: producerId }, transactions)
       if (owners === null || this.task.isStopped) break
-      if (!owners.some((it) => mayUse(it, producerId))) aborts.push(...transactions.map((it) => this.abort(it)))
+      const isInUse = owners.some((it) => mayUse(it, producerId))
+      aborts.push(...transactions.map((it) => this.abort(it, isInUse)))
     }
     await Promise.all(aborts)
   }
@@ -119,19 +149,25 @@ export class ForgottenTransactions {
       log.write(
         'warn',
         'open-transaction-unchecked',
-        `${first.partition.name}: cannot check whether a coordinator knows the open transaction of producer ${first.producerId} from ` +
-          `offset ${first.firstOffset}; retrying. Every partition of ${TRANSACTIONS_TOPIC} needs a loaded Odradek leader that accepts ` +
+        `${first.partition.name}: cannot check whether a coordinator knows the open transaction of producer ${first.entry.producerId} from ` +
+          `offset ${first.entry.currentTxnFirstOffset}; retrying. Every partition of ${TRANSACTIONS_TOPIC} needs a loaded Odradek leader that accepts ` +
           'requests from this broker. If the transaction stays open, inspect it with "odradek transaction producers".',
       )
     return owners
   }
 
   /** The marker repeats the partition's coordinator epoch, and so fences no coordinator. The next check retries a failure. */
-  private async abort({ partition, producerId, firstOffset }: OpenTransaction): Promise<void> {
-    const entry = partition.isLeader ? partition.log.producerEntry(producerId) : undefined
-    if (entry?.currentTxnFirstOffset !== firstOffset) return
-    const coordinatorEpoch = Math.max(0, entry.coordinatorEpoch)
-    const marker = { producerId, producerEpoch: producerEpochMax, coordinatorEpoch, committed: false, transactionVersion: 0 }
+  private async abort({ partition, entry }: OpenTransaction, isInUse: boolean): Promise<void> {
+    const { producerId, currentTxnFirstOffset: firstOffset } = entry
+    const current = partition.isLeader ? partition.log.producerEntry(producerId) : undefined
+    if (current?.currentTxnFirstOffset !== firstOffset) return
+    const marker = {
+      producerId,
+      coordinatorEpoch: Math.max(0, current.coordinatorEpoch),
+      committed: false,
+      transactionVersion: 0,
+      ...(isInUse ? { producerEpoch: entry.epoch, expectedEntry: entry } : { producerEpoch: producerEpochMax }),
+    }
     if ((await this.deps.markerWriter.writeOne(partition.topic, partition.partition, marker)) !== ErrorCode.NONE) return
     this.aborted += 1
     this.context.ports.log.write(
@@ -143,9 +179,15 @@ export class ForgottenTransactions {
   }
 }
 
+function isLossy(partition: PartitionImage | undefined): boolean {
+  return partition !== undefined && partition.lossyEpoch !== NO_EPOCH
+}
+
 function openTransactionsOf(partition: HostedPartition): readonly OpenTransaction[] {
-  return partition.log
+  const { log } = partition
+  return log
     .describeProducers()
     .filter((it) => it.currentTxnStartOffset >= 0)
-    .map((it) => ({ partition, producerId: it.producerId, firstOffset: it.currentTxnStartOffset }))
+    .flatMap((it) => log.producerEntry(it.producerId) ?? [])
+    .map((entry) => ({ partition, entry }))
 }

@@ -23,7 +23,7 @@ export function listOwners(
     if (!passes(metadata)) continue
     const { startTimestamp } = metadata
     const open = { startTimestamp, ageMs: Math.max(0, Math.round(now - startTimestamp)), topics: metadata.topics.map((it) => it.topic) }
-    owners.push({ transactionalId, ...ownerOf(deps, metadata), ...open })
+    owners.push({ transactionalId, ...ownerOf(deps, metadata), ...open, partitionsByTopic: metadata.topics })
   }
   return { api, response: { errorCode: ErrorCode.NONE, owners } }
 }

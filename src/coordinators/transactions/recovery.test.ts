@@ -5,7 +5,7 @@ import { unlinkedSite } from '../../metadata/site.ts'
 import { add, Coordinator, end, init, type Producer, timeoutMs } from './fixture.test.ts'
 import { newMetadata, producerEpochMax, type TransactionMetadata } from './metadata.ts'
 import { transactionRecord } from './records.ts'
-import { mayUse } from './recovery.ts'
+import { mayEnd, mayUse } from './recovery.ts'
 
 const producer = (producerEpoch: number, producerId = 1): Producer => ({ producerId, producerEpoch })
 
@@ -180,4 +180,18 @@ test('a producer id is in use until its fence is complete, or the id has another
     return isUsed()
   })
   assert.deepEqual(used, [true, true, false, false])
+})
+
+test('a transaction can end only in its partitions, or in all those of its topics if the listing lacks them', () => {
+  const command = { api: 'listOwners', openOnly: true, topics: null, changedWithinMs: -1, usedProducerId: -1 } as const
+  const [reply] = withStored(ongoing).submit(command)
+  const owner = (reply?.api === 'listOwners' ? reply.response.owners[0] : undefined) ?? assert.fail('no owner')
+  const partitions = [
+    { topic: 't', partition: 0 },
+    { topic: 't', partition: 1 },
+    { topic: 'other', partition: 0 },
+  ]
+  const endsIn = (listed: typeof owner): readonly boolean[] => partitions.map((it) => mayEnd(listed, it))
+  assert.deepEqual(endsIn(owner), [true, false, false])
+  assert.deepEqual(endsIn({ ...owner, partitionsByTopic: [] }), [true, true, false])
 })

@@ -8,7 +8,7 @@
 // successor. All of them are fenced with the reserved epoch. Kafka and earlier releases honor that record too: they give the next
 // InitProducerId a new producer id.
 import { assert, unreachable } from '../../base/assert.ts'
-import { type Epoch, NO_EPOCH, type Timestamp } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, type Timestamp, type TopicPartition } from '../../base/units.ts'
 import type { ListedOwner } from '../../protocol/messages/move-transactions.ts'
 import type { ProducerCommand } from './commands.ts'
 import type { TransactionsDeps } from './deps.ts'
@@ -95,4 +95,10 @@ export function mayBeZombie(
 /** Whether the transactional id can still write a marker with this producer id. In the reserved epoch, no transaction begins. */
 export function mayUse(owner: ListedOwner, producerId: number): boolean {
   return owner.producerId === producerId && (owner.producerEpoch < producerEpochMax || owner.topics.length > 0)
+}
+
+/** Whether the id's open transaction can still get a marker in the partition. A listing without partitions covers all those of a topic. */
+export function mayEnd(owner: ListedOwner, { topic, partition }: TopicPartition): boolean {
+  const listed = owner.partitionsByTopic.find((it) => it.topic === topic)
+  return listed?.partitions.includes(partition) ?? owner.topics.includes(topic)
 }

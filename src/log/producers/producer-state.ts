@@ -65,6 +65,8 @@ export type AppendOrigin = {
       readonly transactionVersion: number
       readonly lowestNumber?: number | undefined
       readonly foundCommit?: FoundCommit | undefined
+      /** A marker is refused if the producer's entry is no longer this one. */
+      readonly expectedEntry?: ProducerEntry | undefined
     }
 )
 
@@ -401,6 +403,8 @@ function checkMarker(append: ProducerAppend, coordinatorEpoch: number, before: P
     mayEndLaterTransaction(before, origin.lowestNumber, origin.foundCommit)
   )
     return refuse(ErrorCode.INVALID_PRODUCER_EPOCH, `the open transaction of producer ${append.producerId} may be later than the marker's`)
+  if (origin.kind === 'coordinator' && origin.expectedEntry !== undefined && origin.expectedEntry !== before)
+    return refuse(ErrorCode.INVALID_PRODUCER_EPOCH, `producer ${append.producerId} has changed since the marker was decided`)
   if (coordinatorEpoch >= before.coordinatorEpoch) return accept
   return refuse(
     ErrorCode.TRANSACTION_COORDINATOR_FENCED,

@@ -1,7 +1,10 @@
 import { type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { segmentSuffix } from '../../log/segments/segment.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
-import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { sleep } from '../campaign/clients/client.ts'
 import { obstacles } from '../campaign/progress.ts'
 import { ask, createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../cluster-world.ts'
@@ -9,6 +12,7 @@ import { eventually, replicaOn } from '../combined/context.ts'
 
 export const topic = 'ledger'
 export const partitions: readonly TopicPartition[] = [0, 1, 2].map((partition) => ({ topic, partition }))
+const offsetsPartition: TopicPartition = { topic: OFFSETS_TOPIC, partition: 0 }
 
 /** No topic is durable, and each coordinator has one partition. */
 export function createWorld(
@@ -38,6 +42,21 @@ export async function startWithTopics(world: ClusterWorld): Promise<void> {
   await world.clock.advance(1_000)
 }
 
+/** Resolves when the brokers have recorded the mode on their disks. */
+export async function setStateDurable(world: ClusterWorld, isDurable: boolean): Promise<void> {
+  const client = new AdminClient(world.clientPorts(), { bootstrap: world.endpoints, timeoutMs: 10_000 })
+  const change = {
+    name: 'flush.messages',
+    ...(isDurable ? ({ operation: 'set', value: '1' } as const) : ({ operation: 'delete' } as const)),
+  }
+  try {
+    await alterConfigs(client, [{ type: 'topic', name: TRANSACTIONS_TOPIC, changes: [change] }])
+  } finally {
+    client.close()
+  }
+  await sleep(world, 3_000)
+}
+
 /** The end of the longest running replica of `__transaction_state`. */
 export function stateLogEnd(world: ClusterWorld): Offset {
   return Math.max(0, ...world.brokerIds.map((id) => replicaOn(world, id, TRANSACTIONS_TOPIC)?.log.logEndOffset ?? 0))
@@ -48,6 +67,17 @@ export function loseStateFrom(world: ClusterWorld, id: NodeId, end: Offset): voi
   world.kill(id)
   dropBatchesFrom(world, id, { topic: TRANSACTIONS_TOPIC, partition: 0 }, end)
   world.node(id).disk.reboot()
+}
+
+/** A power loss of all nodes, in which each data partition and the offsets lose their last `lostCount()` records. */
+export function loseData(world: ClusterWorld, lostCount: () => number): void {
+  for (const id of world.brokerIds) world.kill(id)
+  for (const at of [...partitions, offsetsPartition]) {
+    const end = Math.max(...world.brokerIds.map((id) => world.recordsOf(id, at.topic, at.partition).length))
+    const keptEnd = Math.max(0, end - lostCount())
+    for (const id of world.brokerIds) dropBatchesFrom(world, id, at, keptEnd)
+  }
+  for (const id of world.brokerIds) world.node(id).disk.reboot()
 }
 
 /** The node must be stopped. A segment that loses all its batches stays as an empty file. */

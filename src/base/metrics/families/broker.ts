@@ -51,7 +51,7 @@ export const transactionFamilies = {
   ),
   forgotten: counter(
     'odradek_transactions_forgotten_total',
-    'Open transactions of leader partitions that were aborted because no coordinator knew them.',
+    'Open transactions of leader partitions that were aborted because no coordinator could end them.',
   ),
   awaitingMarkers: gauge('odradek_transactions_awaiting_markers', 'Ended transactions whose markers are not all written.'),
 }

@@ -17,7 +17,10 @@ import { readReplicas } from '../../../sim/combined/replica-reader.ts'
 import {
   createWorld,
   dropBatchesFrom,
+  loseData,
   loseStateFrom,
+  partitions,
+  setStateDurable,
   startStoppedNodes,
   startWithTopics,
   stateLogEnd,
@@ -72,6 +75,12 @@ async function start(
     },
     recoverFrom: async (end: number): Promise<void> => {
       for (const id of world.brokerIds) loseStateFrom(world, id, end)
+      await restart()
+    },
+    /** A power loss that takes only the last batch of each data partition and of the offsets. */
+    loseLastBatches: async (): Promise<void> => {
+      await run(setStateDurable(world, true))
+      loseData(world, () => 1)
       await restart()
     },
     /** Waits until the partition has no open transaction. */
@@ -268,18 +277,60 @@ test('a restart of a single node is no loss, also after an earlier one', async (
   assert.deepEqual(await read(), ['1'])
 })
 
-test('a hanging transaction is left to the operator while its producer id is in use', async () => {
-  const { world, open, write, commit, recoverFrom, restart, isOpen } = await start(1)
-  await recoverFrom(0)
-  const producer = await open()
-  assert.equal(await write(producer, 'committed'), 'NONE')
-  await commit(producer)
-  world.kill(1)
-  dropBatchesFrom(world, 1, { topic, partition: 0 }, 1)
-  await restart()
-  await world.clock.advance(10_000)
-  assert.equal(isOpen(), true)
-})
+for (const protocol of [1, 2] as const) {
+  for (const brokers of [1, 3])
+    test(`a transaction whose markers are lost ends, and its producer continues (protocol ${protocol}, ${brokers} node(s))`, async () => {
+      const { events, run, open, begin, commit, loseLastBatches, read } = await start(protocol, brokers)
+      const producer = await open()
+      await begin(producer, 1)
+      assert.equal(await run(producer.end(false)), 'NONE')
+      await loseLastBatches()
+      assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [[], [], -1])
+      await begin(producer, 2)
+      await commit(producer)
+      assert.deepEqual([await read(0), await read(1), await run(producer.stableOffset())], [['2'], ['2'], 2])
+      assert.equal(events.includes('transactional-id-recovered'), false)
+    })
+
+  test(`a lost marker is replaced while the producer has a transaction in another partition (protocol ${protocol})`, async () => {
+    const { world, open, write, commit, loseLastBatches, read, isOpen } = await start(protocol, 3)
+    const producer = await open()
+    assert.equal(await write(producer, 'loses its marker', 0), 'NONE')
+    await commit(producer)
+    await loseLastBatches()
+    assert.equal(await write(producer, 'long', 1), 'NONE')
+    await world.clock.advance(10_000)
+    assert.deepEqual([isOpen(0), isOpen(1)], [false, true])
+    await commit(producer)
+    assert.deepEqual([await read(0), await read(1)], [[], ['long']])
+  })
+
+  test(`a transaction that begins during the check is not aborted (protocol ${protocol})`, async () => {
+    const heldListings: (() => void)[] = []
+    const wrapHandlers = (handlers: Handlers): Handlers => ({
+      ...handlers,
+      moveTransactions: async (request, context) => {
+        const response = await (handlers.moveTransactions ?? assert.fail('no handler'))(request, context)
+        if (request.usedProducerId >= 0) await new Promise<void>((resolve) => heldListings.push(resolve))
+        return response
+      },
+    })
+    const { world, run, open, write, commit, loseLastBatches, read } = await start(protocol, 3, {}, { wrapHandlers })
+    const producer = await open()
+    for (const { partition } of partitions) assert.equal(await write(producer, 'first', partition), 'NONE')
+    await commit(producer)
+    await loseLastBatches()
+    const remote = partitions.find((it) => world.leaderOf(topic, it.partition) !== world.leaderOf(TRANSACTIONS_TOPIC, 0))
+    assert.ok(remote !== undefined, 'the coordinator leads every partition')
+    await world.until(() => heldListings.length > 0, 10_000)
+    await world.clock.advance(1_000)
+    assert.equal(await write(producer, 'second', remote.partition), 'NONE')
+    for (const release of heldListings) release()
+    await world.clock.advance(100)
+    assert.equal(await run(producer.end(true)), 'NONE')
+    assert.deepEqual(await read(remote.partition), ['first', 'second'])
+  })
+}
 
 test('the aborts of forgotten transactions can be switched off and on', async () => {
   const name = 'odradek.transaction.abort.forgotten.enable'
