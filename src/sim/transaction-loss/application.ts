@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/prng.ts'
-import { type Offset, type TopicPartition } from '../../base/units.ts'
+import { type Millis, type Offset, type TopicPartition } from '../../base/units.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
@@ -41,13 +41,21 @@ export class Application {
     this.protocol = protocol
   }
 
-  /** Starts a new producer, and commits one transaction in all partitions. */
-  async restart(): Promise<ErrorName> {
+  /** Starts a new producer, and commits one transaction in all partitions, which stays open for `openMs`. */
+  async restart(openMs?: Millis): Promise<ErrorName> {
     const producer = new Producer(this.world, this.name, this.protocol)
     const error = await producer.init()
     if (error !== 'NONE') return error
     this.producers.push(producer)
-    return this.transact(producer, partitions, true)
+    return this.transact(producer, partitions, true, openMs)
+  }
+
+  /** The current producer bumps its epoch (KIP-360), as after a sequence error, and commits one transaction in all partitions. */
+  async resume(): Promise<ErrorName> {
+    const producer = this.producers.at(-1)
+    if (producer === undefined) return this.restart()
+    const error = await producer.init()
+    return error === 'NONE' ? this.transact(producer, partitions, true) : error
   }
 
   /** Runs transactions until `isStopped` or the first error. The application restarts now and then. */
@@ -63,7 +71,7 @@ export class Application {
     return error
   }
 
-  async transact(producer: Producer, targets: readonly TopicPartition[], commits: boolean): Promise<ErrorName> {
+  async transact(producer: Producer, targets: readonly TopicPartition[], commits: boolean, openMs?: Millis): Promise<ErrorName> {
     const number = this.transactions.length
     const value = `${this.name} ${number}`
     const hasOffset = this.prng.chance(0.5)
@@ -74,7 +82,7 @@ export class Application {
       const error = await write()
       if (error !== 'NONE') return error
     }
-    await sleep(this.world, this.prng.pick([0, 0, 10, 60]))
+    await sleep(this.world, openMs ?? this.prng.pick([0, 0, 10, 60]))
     if (commits && transaction.visibility === 'never') transaction.visibility = 'maybe'
     const error = await producer.end(commits)
     const logEnd = stateLogEnd(this.world)

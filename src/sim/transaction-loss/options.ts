@@ -2,7 +2,7 @@ import { Prng } from '../../base/prng.ts'
 import type { Protocol } from './producer.ts'
 
 /** README.md describes each step. */
-export type Step = 'lostState' | 'lostTwice' | 'lostThenFailover' | 'powerLoss' | 'killOne' | 'killAll'
+export type Step = 'lostState' | 'lostTwice' | 'lostThenFailover' | 'lostMarkers' | 'powerLoss' | 'killOne' | 'killAll'
 
 export interface TransactionLossOptions {
   readonly seed: number
@@ -13,7 +13,7 @@ export interface TransactionLossOptions {
   readonly steps: readonly Step[]
 }
 
-const steps: readonly Step[] = ['lostState', 'lostState', 'lostTwice', 'lostThenFailover', 'powerLoss', 'killOne', 'killAll']
+const steps: readonly Step[] = ['lostState', 'lostState', 'lostTwice', 'lostThenFailover', 'lostMarkers', 'powerLoss', 'killOne', 'killAll']
 
 export function drawOptions(seed: number, overrides: Partial<TransactionLossOptions> = {}): TransactionLossOptions {
   const prng = new Prng(seed + 97_000_003)

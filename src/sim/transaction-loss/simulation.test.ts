@@ -25,6 +25,11 @@ for (const [quorum, brokers] of [
     assert.ok(outcomes.has('fenced ids'))
   })
 
+test('transactions end after only their partitions have lost the markers', async () => {
+  const { outcomes } = await reportOf({ brokers: 3, steps: ['lostMarkers'] })
+  assert.deepEqual([outcomes.has('forgotten transactions'), outcomes.has('fenced ids')], [true, false])
+})
+
 test('a seed determines every byte', async () => {
   const options = { brokers: 1, steps: ['killAll', 'lostState'] } as const
   assert.equal((await reportOf(options)).digest, (await reportOf(options)).digest)

@@ -1,6 +1,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
+import type { ErrorName } from '../../protocol/errors.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import type { ClusterWorld, LogLine } from '../cluster-world.ts'
@@ -10,7 +11,16 @@ import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { checkRule, Violation } from '../violation.ts'
 import { Application, type Transaction } from './application.ts'
 import { checkAllFenced, checkTransactions } from './checker.ts'
-import { createWorld, loseStateFrom, startStoppedNodes, startWithTopics, stateLogEnd, untilRecovered } from './cluster.ts'
+import {
+  createWorld,
+  loseData,
+  loseStateFrom,
+  setStateDurable,
+  startStoppedNodes,
+  startWithTopics,
+  stateLogEnd,
+  untilRecovered,
+} from './cluster.ts'
 import type { Step, TransactionLossOptions } from './options.ts'
 
 const recoveryOutcomes = new Map([
@@ -18,6 +28,9 @@ const recoveryOutcomes = new Map([
   ['forgotten-transaction-aborted', 'forgotten transactions'],
   ['transaction-marker-fenced', 'refused markers'],
 ])
+
+/** Partition leaders check a transaction of this length at least twice. */
+const longTransactionMs: Millis = 7_000
 
 /** One seed's scenario. For each step: run the applications, inject the fault, and check the recovery. */
 export class TransactionLossRun {
@@ -28,6 +41,8 @@ export class TransactionLossRun {
   private readonly applications: Application[] = []
   /** The time of the latest loss, until every application has started again. */
   private lostAt: Millis | null = null
+  /** Only the data partitions have lost records, and not every application has resumed. */
+  private hasLostMarkers = false
 
   constructor(options: TransactionLossOptions) {
     this.options = options
@@ -41,7 +56,9 @@ export class TransactionLossRun {
     const outcome = recoveryOutcomes.get(line.event)
     if (outcome === undefined) return
     this.tracker.count(outcome)
-    if (this.lostAt === null) this.tracker.fail(new Violation('T-12', `nothing was lost, but node ${line.node} reports: ${line.message}`))
+    if (this.hasLostMarkers && line.event === 'forgotten-transaction-aborted') return
+    if (this.lostAt === null)
+      this.tracker.fail(new Violation('T-12', `${TRANSACTIONS_TOPIC} has lost nothing, but node ${line.node} reports: ${line.message}`))
   }
 
   private get transactions(): readonly Transaction[] {
@@ -67,19 +84,18 @@ export class TransactionLossRun {
       running.push(this.addApplication().run(() => isStopped))
       await sleep(this.world, this.prng.between(10, 150))
       isStopped = true
+      // A commit right after a lost abort marker can include the aborted records, so no transaction spans this loss.
+      if (step === 'lostMarkers') await Promise.all(running)
       await this.inject(step)
       const begin = this.world.clock.mono()
       await untilRecovered(this.world)
       const errors = await Promise.all(running)
       if (this.lostAt !== null) await this.checkRecovery(this.lostAt)
-      else
-        checkRule(
-          errors.every((it) => it === 'NONE'),
-          'T-12',
-          () => `nothing was lost, but the applications get ${errors.join()}`,
-        )
+      else checkNoErrors(errors)
+      if (this.hasLostMarkers) await this.checkLostMarkers()
       await checkTransactions(this.world, this.applications)
       this.lostAt = null
+      this.hasLostMarkers = false
       this.tracker.onRecovered(begin)
     }
   }
@@ -106,6 +122,9 @@ export class TransactionLossRun {
         this.loseState()
         await this.untilRecoveryBegins()
         await this.kill([world.leaderOf(TRANSACTIONS_TOPIC, 0)])
+        break
+      case 'lostMarkers':
+        await this.loseMarkers()
         break
       case 'powerLoss':
         this.lostAt = world.clock.mono()
@@ -141,6 +160,22 @@ export class TransactionLossRun {
     for (const it of this.transactions) if (it.visibility === 'whole' && it.decidedBelow > survived) it.visibility = 'maybe'
   }
 
+  private async loseMarkers(): Promise<void> {
+    const { world, prng } = this
+    await setStateDurable(world, true)
+    this.hasLostMarkers = true
+    loseData(world, () => prng.pick([0, 1, 1, prng.between(2, 12)]))
+    for (const it of this.transactions) if (it.visibility === 'whole') it.visibility = 'maybe'
+  }
+
+  /** T-11 and T-12. The transactions without a marker end, a long one commits meanwhile, and no producer is fenced. @throws Violation */
+  private async checkLostMarkers(): Promise<void> {
+    checkNoErrors([await this.addApplication().restart(longTransactionMs)])
+    await checkTransactions(this.world, this.applications)
+    for (const application of this.applications) checkNoErrors([await application.resume()])
+    await setStateDurable(this.world, false)
+  }
+
   private async untilRecoveryBegins(): Promise<void> {
     const { world } = this
     startStoppedNodes(world)
@@ -158,4 +193,13 @@ export class TransactionLossRun {
       checkRule(error === 'NONE', 'T-11', () => `the first start of ${application.name} fails with ${error}`)
     }
   }
+}
+
+/** @throws Violation */
+function checkNoErrors(errors: readonly ErrorName[]): void {
+  checkRule(
+    errors.every((it) => it === 'NONE'),
+    'T-12',
+    () => `${TRANSACTIONS_TOPIC} has lost nothing, but the applications get ${errors.join()}`,
+  )
 }

@@ -2,6 +2,7 @@
 const unit = { test: 'coordinators/transactions/recovery.test.ts' }
 const scripted = { test: 'broker/cluster-tests/coordinators/transaction-recovery.test.ts' }
 const simulated = { simulation: 'transaction-loss', seeds: 10, overrides: { brokers: 1, steps: ['lostState'] } }
+const simulatedMarkers = { simulation: 'transaction-loss', seeds: 10, overrides: { brokers: 1, steps: ['lostMarkers'] } }
 const simulatedKills = { simulation: 'transaction-loss', seeds: 10, overrides: { brokers: 1, steps: ['killOne'] } }
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -110,16 +111,59 @@ export const transactionRecoveryMutants = [
     detectors: [scripted],
   },
   {
-    name: 'a transaction is aborted while its producer id is in use',
-    history: 'Hypothetical: the marker fences a healthy producer in that partition',
+    name: 'the abort fences a producer id that is in use',
+    history: 'Hypothetical: a healthy producer can no longer write to that partition',
     rule: 'T-12',
+    edits: [
+      { file: 'broker/transactions/forgotten-transactions.ts', find: 'owners.some((it) => mayUse(it, producerId))', replace: 'false' },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a transaction whose marker only its partition has lost stays open',
+    history: 'Odradek 0.7.0 and Kafka: it held the last stable offset until an operator aborted it',
+    rule: 'T-11',
     edits: [
       {
         file: 'broker/transactions/forgotten-transactions.ts',
-        find: 'if (!owners.some((it) => mayUse(it, producerId)))',
-        replace: 'if (true)',
+        find: ' || isLossy(image.partition(it.topicId, it.partition))',
+        replace: '',
       },
     ],
+    detectors: [simulatedMarkers, scripted],
+  },
+  {
+    name: 'a transaction that its coordinator has open is aborted',
+    history: 'Hypothetical: every long transaction is split after a loss',
+    rule: 'T-1',
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: '!isOwned(it)', replace: 'true' }],
+    detectors: [simulatedMarkers, scripted],
+  },
+  {
+    name: 'a transaction in another partition hides a lost marker',
+    history: 'Hypothetical: a busy producer keeps the old transaction open',
+    rule: 'T-11',
+    edits: [
+      {
+        file: 'broker/transactions/forgotten-transactions.ts',
+        find: 'mayEnd(it, partition)',
+        replace: 'it.topics.includes(partition.topic)',
+      },
+    ],
+    detectors: [scripted],
+  },
+  {
+    name: 'a listing without partitions counts as having none',
+    history: 'Hypothetical: the transactions of an older coordinator are aborted',
+    rule: 'T-1',
+    edits: [{ file: 'coordinators/transactions/recovery.ts', find: '?? owner.topics.includes(topic)', replace: '?? false' }],
+    detectors: [unit],
+  },
+  {
+    name: 'the abort ends a transaction that began during the check',
+    history: 'Hypothetical: its commit then lacks that partition',
+    rule: 'T-1',
+    edits: [{ file: 'log/producers/producer-state.ts', find: 'origin.expectedEntry !== before', replace: 'false' }],
     detectors: [scripted],
   },
   {
@@ -181,8 +225,8 @@ export const transactionRecoveryMutants = [
     edits: [
       {
         file: 'broker/transactions/forgotten-transactions.ts',
-        find: 'producerEpoch: producerEpochMax,',
-        replace: 'producerEpoch: entry.epoch,',
+        find: 'producerEpoch: producerEpochMax',
+        replace: 'producerEpoch: entry.epoch',
       },
     ],
     detectors: [scripted],
@@ -191,14 +235,14 @@ export const transactionRecoveryMutants = [
     name: 'unknown transactions are aborted without a loss',
     history: 'Hypothetical: the abort is not tied to evidence',
     rule: 'T-12',
-    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && it.lossyEpoch !== NO_EPOCH', replace: '' }],
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && partition.lossyEpoch !== NO_EPOCH', replace: '' }],
     detectors: [scripted],
   },
   {
     name: 'a mirror checks its open transactions at its own coordinators',
     history: 'Hypothetical: the transactions of the source count as forgotten',
     rule: 'T-12',
-    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && !followsSource(partition.mirror)', replace: '' }],
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && !followsSource(it.mirror)', replace: '' }],
     detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-producers.test.ts' }],
   },
   {
