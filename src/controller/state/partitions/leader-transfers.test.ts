@@ -107,6 +107,27 @@ test('a cancellation removes a new replica that leads only after its confirmatio
   assert.deepEqual(placement(controller), { leader: 2, replicas: [2, 3], removingReplicas: [] })
 })
 
+test('a repeated cancellation does not keep the new replica that leads', () => {
+  const controller = ledByNewReplica()
+  controller.transferReadiness.set(1, false)
+  controller.heartbeat(1)
+  reassign(controller, null)
+  reassign(controller, null)
+  controller.alterIsr('t', [2, 3, 1])
+  assert.deepEqual(placement(controller), { leader: 2, replicas: [2, 3], removingReplicas: [] })
+})
+
+test('the removal of a leader can be cancelled while the other replicas are below the minimum ISR', () => {
+  const controller = new TestController({ elr: true })
+  controller.transferReadiness.set(1, false)
+  controller.up(1, 2, 3).createTopic('t', [[1, 2, 3]], { 'min.insync.replicas': '2' })
+  controller.alterIsr('t', [1, 2])
+  reassign(controller, [2, 3])
+  assert.deepEqual(placement(controller), { leader: 1, replicas: [2, 3, 1], removingReplicas: [1] })
+  reassign(controller, null)
+  assert.deepEqual(placement(controller), { leader: 1, replicas: [2, 3, 1], removingReplicas: [] })
+})
+
 test('a cancellation ends at once if the leader runs an earlier release, or the original replicas are below the minimum ISR', () => {
   const earlier = ledByNewReplica()
   reassign(earlier, null)

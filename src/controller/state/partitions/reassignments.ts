@@ -96,6 +96,8 @@ function originalReplicas(partition: PartitionImage): readonly NodeId[] {
 
 function cancelled(state: ControllerState, topic: TopicImage, partition: PartitionImage): PartitionTarget | Outcome {
   if (!isReassigning(partition)) return refused('NO_REASSIGNMENT_IN_PROGRESS', 'No partition reassignment is in progress.')
+  if (awaitsOnlyLeader(state, topic, partition))
+    return refused('NO_REASSIGNMENT_IN_PROGRESS', 'The reassignment or its cancellation is already ending. Reassign the partition instead.')
   const replicas = originalReplicas(partition)
   // The original replicas can share a host that was declared after they were assigned, or after an unclean election of an adding replica.
   const shared = sharedHostIn(state, replicas)
@@ -114,6 +116,12 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
   if (partition.addingReplicas.includes(leader) && hasMinIsr)
     return { replicas: [...replicas, leader], isr: [...isr, leader], adding: [], removing: [leader] }
   return { replicas, isr, adding: [], removing: [] }
+}
+
+/** Kafka has completed such a removal already. It may be the end of a cancellation, which another one must not undo. */
+function awaitsOnlyLeader(state: ControllerState, topic: TopicImage, partition: PartitionImage): boolean {
+  if (partition.addingReplicas.length > 0 || !partition.removingReplicas.includes(partition.leader)) return false
+  return partitionChange(partition, {}, changeContext(state, topic, partition))?.removingReplicas?.length === 0
 }
 
 /** ListPartitionReassignments (46) v0. Null topics select all ongoing reassignments. */
