@@ -36,6 +36,20 @@ function loseSecondMarkers(world: ClusterWorld): void {
   dropBatchesFrom(world, 1, { topic: OFFSETS_TOPIC, partition: 0 }, world.recordsOf(1, OFFSETS_TOPIC, 0).length - 1)
 }
 
+/** Holds each response to another broker's last question before an abort, until the test releases it. */
+function holdingListings() {
+  const heldListings: (() => void)[] = []
+  const wrapHandlers = (handlers: Handlers): Handlers => ({
+    ...handlers,
+    moveTransactions: async (request, context) => {
+      const response = await (handlers.moveTransactions ?? assert.fail('no handler'))(request, context)
+      if (request.usedProducerId >= 0) await new Promise<void>((resolve) => heldListings.push(resolve))
+      return response
+    },
+  })
+  return { heldListings, wrapHandlers }
+}
+
 async function start(
   protocol: Protocol,
   brokers = 1,
@@ -306,15 +320,7 @@ for (const protocol of [1, 2] as const) {
   })
 
   test(`a transaction that begins during the check is not aborted (protocol ${protocol})`, async () => {
-    const heldListings: (() => void)[] = []
-    const wrapHandlers = (handlers: Handlers): Handlers => ({
-      ...handlers,
-      moveTransactions: async (request, context) => {
-        const response = await (handlers.moveTransactions ?? assert.fail('no handler'))(request, context)
-        if (request.usedProducerId >= 0) await new Promise<void>((resolve) => heldListings.push(resolve))
-        return response
-      },
-    })
+    const { heldListings, wrapHandlers } = holdingListings()
     const { world, run, open, write, commit, loseLastBatches, read } = await start(protocol, 3, {}, { wrapHandlers })
     const producer = await open()
     for (const { partition } of partitions) assert.equal(await write(producer, 'first', partition), 'NONE')
@@ -329,6 +335,21 @@ for (const protocol of [1, 2] as const) {
     await world.clock.advance(100)
     assert.equal(await run(producer.end(true)), 'NONE')
     assert.deepEqual(await read(remote.partition), ['first', 'second'])
+  })
+
+  test(`an offset that is sent during the check is not discarded (protocol ${protocol})`, async () => {
+    const { heldListings, wrapHandlers } = holdingListings()
+    const { world, run, open, commit, loseLastBatches } = await start(protocol, 3, {}, { wrapHandlers })
+    const producer = await open()
+    assert.equal(await run(producer.sendOffset(1)), 'NONE')
+    await commit(producer)
+    await loseLastBatches()
+    await world.until(() => heldListings.length > 0, 10_000)
+    assert.equal(await run(producer.sendOffset(2)), 'NONE')
+    for (const release of heldListings) release()
+    await world.clock.advance(100)
+    await commit(producer)
+    assert.equal(await run(producer.stableOffset()), 2)
   })
 }
 

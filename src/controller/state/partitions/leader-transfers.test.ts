@@ -70,6 +70,16 @@ test('that election waits at most 60 s, and not at all for a leader of an earlie
   assert.equal(leaderAfter(controller, 250), 3)
 })
 
+test('that election does not wait for a leader that has been replaced', () => {
+  const controller = unready(100)
+  reassign(controller, [2, 1, 3])
+  controller.heartbeat(1, { wantFence: true })
+  assert.equal(controller.partition('t').leader, 2)
+  reassign(controller, [3, 2, 1])
+  controller.passWithHeartbeats(250, 2, 3)
+  assert.equal(controller.partition('t').leader, 3)
+})
+
 test('a request for that election is refused once it has waited 2 s, and other partitions get theirs', () => {
   const controller = unready()
   controller.createTopic('u', [[2, 3]])
