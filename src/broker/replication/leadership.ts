@@ -136,7 +136,8 @@ export class Leadership {
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.copyingReplicas = assignment.copyingReplicas ?? []
     this.assignment = assignment
-    this.mustConfirmTransfer = needsLeaderConfirmation(previous?.assignment ?? assignment, assignment)
+    this.mustConfirmTransfer =
+      previous?.mustConfirmTransfer === true || needsLeaderConfirmation(previous?.assignment ?? assignment, assignment)
     this.topicId = assignment.topicId
     this.host = host
     this.options = host.options

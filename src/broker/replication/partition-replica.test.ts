@@ -539,6 +539,14 @@ for (const [change, changes] of [
     assert.deepEqual(proposed(fixture.step(5, { type: 'isrResponse', proposal: 1, response }, append(12))), [])
     assert.deepEqual(proposed(fixture.replica.wake(5 + lagMs)), [[1]])
   })
+
+  test(`a leader confirms a reassignment that ${change} in its next leader epoch too`, () => {
+    const fixture = new Fixture()
+    fixture.step(1, ...acksOne(11))
+    fixture.step(2, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 11, logEndOffset: 11 }) })
+    fixture.step(3, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 12, leaderEpoch: 5, logEndOffset: 11 }) })
+    assert.deepEqual(proposed([...fixture.fetch(4, 2, 11), ...fixture.fetch(5, 3, 11)]), [[1, 2, 3]])
+  })
 }
 
 test('a replica that is being copied counts towards the minimum ISR from its first time in the ISR', () => {
