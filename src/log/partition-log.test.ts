@@ -386,7 +386,7 @@ test('an idle log closes without an fsync, unless loading has recovered it or ch
 
 test('a mirrored append refuses a decreasing leader epoch', async () => {
   const log = await new LogWorld().open()
-  log.appendMirrored(buildTestBatch({ records: 1, leaderEpoch: 4 }), 5)
-  const outcome = log.appendMirrored(buildTestBatch({ baseOffset: 1, leaderEpoch: 3 }), 5)
+  log.appendUnchangedAsLeader(buildTestBatch({ records: 1, leaderEpoch: 4 }), 5)
+  const outcome = log.appendUnchangedAsLeader(buildTestBatch({ baseOffset: 1, leaderEpoch: 3 }), 5)
   assert.deepEqual([outcome.kind === 'refused' && outcome.error, log.logEndOffset], [ErrorCode.OFFSET_OUT_OF_RANGE, 1])
 })

@@ -254,7 +254,7 @@ export class PartitionLog {
   }
 
   /** Like `appendAsFollower`, on the leader of a mirror. Batches without offset gaps are copied to the tail, for the followers. */
-  appendMirrored(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
+  appendUnchangedAsLeader(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
     const { local } = this
     return local.guarded(() => {
       const now = local.ports.clock.wall()

@@ -15,7 +15,7 @@ const firstBatch = { producerId: 1, producerEpoch: 0, baseSequence: 0, records: 
 /** Producer 1 is idempotent, and producers 7 and 8 have open transactions. */
 async function sealedLog(world: LogWorld): Promise<PartitionLog> {
   const log = await world.open()
-  log.appendMirrored(buildTestBatch(firstBatch), 0)
+  log.appendUnchangedAsLeader(buildTestBatch(firstBatch), 0)
   appendData(log, 7)
   appendData(log, 8, 3)
   for (const marker of missingSealMarkers(log, promotionEpoch))

@@ -4,7 +4,6 @@ import type { Epoch, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
 import type { ReadableLog } from '../../log/batch-checksum.ts'
 import type { StoredLogs } from '../../protocol/messages/recover-metadata.ts'
-import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
@@ -17,10 +16,10 @@ import type { ClusterClock } from '../channels/cluster-clock.ts'
 import type { ForwardingContext } from '../channels/forwarding.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { SetAsideManager } from '../replicas/set-aside-manager.ts'
-import type { TopicMirror } from '../../metadata/mirrors.ts'
 import type { Backlogs } from '../lag/backlogs.ts'
 import type { HungPeers } from '../fitness/hung-peers.ts'
 import type { ChangeRecorder } from '../metadata/change-recorder.ts'
+import type { ReplicaExtension } from '../replicas/hosted-partition.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
@@ -28,8 +27,7 @@ export interface ServedPartition {
   readonly partition: number
   readonly topicId: Uuid
   readonly isLeader: boolean
-  readonly mirror: TopicMirror | null
-  readonly remote: RemoteLog | null
+  readonly extension: Pick<ReplicaExtension, 'hasOwnEpochs'>
   readonly log: ReadableLog & {
     readonly logStartOffset: Offset
     readonly sizeBytes: number

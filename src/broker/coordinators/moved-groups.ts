@@ -6,7 +6,7 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import { matchesGroup } from '../../metadata/mirror-patterns.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
 import type { Site } from '../../metadata/site.ts'
-import { arrivalWindowMs, failoverLinkOf, isSwitchedHere } from '../replicas/recent-switch.ts'
+import { arrivalWindowMs, failoverLinkOf, isSwitchedHere } from '../replicas/features/recent-switch.ts'
 import { unverifiedGroupLog } from './unverified-groups.ts'
 
 const bytesMax = 16 * 1024 * 1024

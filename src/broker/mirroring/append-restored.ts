@@ -12,6 +12,8 @@ import { type BatchHeader, batchHeaders, stampBatch } from '../../protocol/recor
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { MirrorDeps } from './mirror-manager.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
+import { appendMirrored, startMirrorAt } from './mirror-appends.ts'
 
 type Request = RequestOf<'appendRestored'>
 
@@ -51,11 +53,11 @@ function waitsForTiering({ log, replica, directory }: HostedPartition, { clock, 
 
 function append(hosted: HostedPartition, { logStartOffset, logEndOffset, followsHole, batches }: Request): Refused | null {
   const { log, replica } = hosted
-  if (!isRestoring(hosted.mirror)) return refused(ErrorCode.POLICY_VIOLATION, 'The topic is not being restored.')
+  if (!isRestoring(mirrorStateOf(hosted))) return refused(ErrorCode.POLICY_VIOLATION, 'The topic is not being restored.')
   if (!Number.isSafeInteger(logStartOffset)) return refused(ErrorCode.INVALID_REQUEST, 'The log start offset is too large.')
   // The old cluster's retention can advance between two attempts.
   hosted.moveLogStart(Math.min(logStartOffset, replica.highWatermark))
-  if (log.logStartOffset === log.logEndOffset) hosted.startMirrorAt(logStartOffset)
+  if (log.logStartOffset === log.logEndOffset) startMirrorAt(hosted, logStartOffset)
   if (batches.length === 0 || logEndOffset !== log.logEndOffset) return null
   const [first] = batchHeaders(batches)
   if (first === undefined) return refused(ErrorCode.CORRUPT_MESSAGE, 'The first batch is incomplete.')
@@ -66,7 +68,7 @@ function append(hosted: HostedPartition, { logStartOffset, logEndOffset, follows
       `The hole at offset ${logEndOffset} is too small to abort the transactions that are open there.`,
     )
   for (const records of [...markers, batches]) {
-    const outcome = hosted.appendMirrored(records)
+    const outcome = appendMirrored(hosted, records)
     if (outcome.kind === 'refused') return outcome
     if (outcome.skippedBatches > 0) return refused(ErrorCode.UNKNOWN_LEADER_EPOCH, 'The leader has yet to apply its new epoch.')
   }

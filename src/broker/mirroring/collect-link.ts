@@ -4,18 +4,19 @@ import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
 import type { LinkFetcher } from './fetch/link-fetcher.ts'
 import type { MirrorPartition } from './fetch/mirror-partition.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 /** Writes the metrics of one link. `coordinator` is undefined if another broker coordinates it. */
 export function collectLink(writer: MetricWriter, fetcher: LinkFetcher, coordinator: LinkCoordinatorStatus | undefined): void {
   const link = fetcher.link.name
   const leaders = fetcher.partitions.filter((it) => it.hosted.isLeader)
-  const stateOf = (it: MirrorPartition): string => it.hosted.mirror?.state ?? ''
+  const stateOf = (it: MirrorPartition): string => mirrorStateOf(it.hosted)?.state ?? ''
   writer.add(mirrorFamilies.bytes, fetcher.throttle.totalBytes, labels({ link }))
   writer.add(mirrorFamilies.missedOffsets, fetcher.reporter.missedOffsets, labels({ link }))
   for (const [state, all] of grouped(leaders, stateOf)) writer.add(mirrorFamilies.partitions, all.length, labels({ link, state }))
 
   const problems = [
-    ...leaders.map((it) => it.hosted.mirror?.problem || it.status().problem),
+    ...leaders.map((it) => mirrorStateOf(it.hosted)?.problem || it.status().problem),
     ...(coordinator?.problems.map((it) => it.problem) ?? []),
   ]
   for (const [problem, all] of grouped(problems, (it) => it))

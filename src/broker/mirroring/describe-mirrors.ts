@@ -11,6 +11,7 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { FetchStatus } from './fetch/mirror-partition.ts'
 import type { MirrorManager } from './mirror-manager.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
+import { mirrorReplicaOf } from '../replicas/features/replica-features.ts'
 
 const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, skippedTo: 0, problem: '', detail: '' }
 
@@ -50,7 +51,7 @@ export function describeMirrors(
 
 function describeReplica(hosted: HostedPartition, fetched: FetchStatus, includeEpochs: boolean): MirrorReplicaStatus {
   const { partition, isLeader, log, replica } = hosted
-  const { isReady, aborted } = hosted.mirrorStatus()
+  const { isReady, aborted } = mirrorReplicaOf(hosted) ?? { isReady: isLeader, aborted: [] }
   return {
     ...fetched,
     partition,

@@ -24,6 +24,7 @@ import { type FetchStatus, MirrorPartition } from './fetch/mirror-partition.ts'
 import { inspectSource } from './inspect-source.ts'
 import { LinkCoordinator } from './link-coordinator.ts'
 import { connectToSource } from './source-client.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'view'>
 
@@ -64,7 +65,7 @@ export class MirrorManager {
 
   /** A replica can open long after its metadata has arrived. */
   onPartitionChanged(partition: HostedPartition): void {
-    if (isFetching(partition.mirror) && !this.partitions.has(partition)) this.scheduleReconcile()
+    if (isFetching(mirrorStateOf(partition)) && !this.partitions.has(partition)) this.scheduleReconcile()
   }
 
   scheduleReconcile(): void {
@@ -103,11 +104,12 @@ export class MirrorManager {
     const before = this.partitions
     this.partitions = new Map()
     for (const hosted of this.deps.hosted.all()) {
-      if (hosted.mirror === null) continue
+      const mirror = mirrorStateOf(hosted)
+      if (mirror === null) continue
       const known = before.get(hosted)
       this.partitions.set(
         hosted,
-        known?.isCurrent === true ? known : new MirrorPartition(hosted, hosted.mirror, this.context.ports.clock, this.deps.onDiskError),
+        known?.isCurrent === true ? known : new MirrorPartition(hosted, mirror, this.context.ports.clock, this.deps.onDiskError),
       )
     }
   }

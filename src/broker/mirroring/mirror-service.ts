@@ -10,6 +10,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { appendRestored } from './append-restored.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 import type { MirrorDeps, MirrorManager } from './mirror-manager.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'view'>
 
@@ -60,7 +61,7 @@ export class MirrorService {
 
   collectMetrics(writer: MetricWriter): void {
     let fenced = 0
-    for (const it of this.deps.hosted.all()) if (it.mirror?.state === 'fenced' && it.isLeader) fenced += 1
+    for (const it of this.deps.hosted.all()) if (mirrorStateOf(it)?.state === 'fenced' && it.isLeader) fenced += 1
     if (fenced > 0) writer.add(mirrorFamilies.fencedPartitions, fenced)
     this.manager?.collectMetrics(writer)
   }

@@ -6,7 +6,7 @@ test('a copy is flushed at intervals, when it has caught up, and again for a new
   const flushes = new CopyFlushes()
   const isDue = (logEndOffset: number, leaderEpoch = 0) => {
     const log = { logEndOffset, latestEpoch: 0, sizeBytes: (logEndOffset * copyFlushIntervalBytes) / 4 }
-    return flushes.takeDue({ log, replica: { leaderEpoch }, leaderHighWatermark: 10, matchedEpoch: 0, mirror: null })
+    return flushes.takeDue({ log, replica: { leaderEpoch }, leaderHighWatermark: 10, matchedEpoch: 0, extension: { hasOwnEpochs: true } })
   }
   const flushedAt = [...Array(20).keys()].filter((offset) => isDue(offset))
   assert.deepEqual(flushedAt, [4, 8, 10])

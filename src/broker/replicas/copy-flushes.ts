@@ -1,7 +1,5 @@
 import { type Epoch, NO_EPOCH, type Offset } from '../../base/units.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import type { TopicMirror } from '../../metadata/mirrors.ts'
-import { followsSource } from './mirror-rules.ts'
 
 /** Keeps the last flush short, because the leader's high watermark may wait for a replica that is about to join the ISR. */
 export const copyFlushIntervalBytes = 32 * 1024 * 1024
@@ -12,7 +10,7 @@ interface Copy {
   readonly leaderHighWatermark: Offset | null
   /** `leaderHighWatermark` is from this epoch. */
   readonly matchedEpoch: Epoch
-  readonly mirror: TopicMirror | null
+  readonly extension: { readonly hasOwnEpochs: boolean }
 }
 
 /**
@@ -27,12 +25,12 @@ export class CopyFlushes {
   private sizeAtFlush = 0
 
   /** The caller must flush if this returns true. */
-  takeDue({ log, replica, leaderHighWatermark, matchedEpoch, mirror }: Copy): boolean {
+  takeDue({ log, replica, leaderHighWatermark, matchedEpoch, extension }: Copy): boolean {
     if (this.completedEpoch === replica.leaderEpoch) return false
     const hasResponse = leaderHighWatermark !== null && matchedEpoch === replica.leaderEpoch
     const isCaughtUp = hasResponse && log.logEndOffset >= leaderHighWatermark
     // A mirror's log has only the epochs of its source.
-    if (isCaughtUp && (log.latestEpoch === replica.leaderEpoch || followsSource(mirror))) this.completedEpoch = replica.leaderEpoch
+    if (isCaughtUp && (log.latestEpoch === replica.leaderEpoch || !extension.hasOwnEpochs)) this.completedEpoch = replica.leaderEpoch
     // Before the leader's first response, the log may be complete already, as after a crash.
     const isDue = isCaughtUp || !hasResponse || Math.abs(log.sizeBytes - this.sizeAtFlush) >= copyFlushIntervalBytes
     if (isDue) this.sizeAtFlush = log.sizeBytes

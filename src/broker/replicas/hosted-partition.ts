@@ -4,13 +4,12 @@ import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NO_EPOCH, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
-import { fromClient, refused } from '../../log/append-plan.ts'
+import { fromClient } from '../../log/append-plan.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { LogPrefix } from '../../log/log-prefix.ts'
 import type { AppendOutcome, FollowerOutcome, Refused } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import { isFetching, type TopicMirror } from '../../metadata/mirrors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch, type EndTransactionMarker } from '../../protocol/records/control-batches.ts'
@@ -26,14 +25,24 @@ import type { BrokerTraffic, Traffic } from '../context/traffic.ts'
 import { CopyFlushes } from './copy-flushes.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import { LaggingFollowers } from './lagging-followers.ts'
-import type { RemoteLog } from '../../log/remote/remote-log.ts'
-import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
-import { followsSource } from './mirror-rules.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 
 /** Reports a failed write to a partition. `LogDirManager` handles it. */
 export type OnDiskError = (partition: HostedPartition, error: DiskError) => void
+
+/** The only way in which optional features take part in a replica's decisions. `features/` implements it. */
+export interface ReplicaExtension {
+  /** False while the log takes only the batches of another log, with their leader epochs. */
+  readonly hasOwnEpochs: boolean
+  /** Null if clients may write. */
+  writeRefusal(): Refused | null
+  /** Passes the assignment to `HostedPartition.step`. It may change the log before and after that, and retries after a disk error. */
+  assign(assignment: PartitionAssignment): void
+  /** The log has a new configuration. */
+  onConfigured(): void
+  close(): void
+}
 
 /** Handles the effects that reach beyond one partition. */
 export interface PartitionDeps {
@@ -41,6 +50,7 @@ export interface PartitionDeps {
   readonly log: Log
   readonly wakeQueue: WakeQueue
   readonly traffic: BrokerTraffic
+  createExtension(partition: HostedPartition): ReplicaExtension
   proposeIsr(partition: HostedPartition, effect: Extract<PartitionEffect, { type: 'proposeIsr' }>): void
   follow(partition: HostedPartition, leader: NodeId, epoch: Epoch): void
   /** Stops fetching the partition, for example because this broker leads it or it has no leader. */
@@ -80,6 +90,7 @@ export class HostedPartition implements Sleeper {
   readonly topicId: Uuid
   readonly name: string
   readonly replica: PartitionReplica
+  readonly extension: ReplicaExtension
   /** The counters of the partition's topic. */
   readonly traffic: Traffic
   /** The replicas that a reassignment is adding. */
@@ -98,12 +109,6 @@ export class HostedPartition implements Sleeper {
   endRemoval: 'none' | 'running' | 'done' | 'failed' = 'none'
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
-  /** Null unless the topic is tiered. */
-  remote: RemoteLog | null = null
-  /** The followers that this leader has recently sent to remote storage. */
-  rebuildingFollowers: Set<NodeId> | null = null
-  /** This broker was elected uncleanly. The replica acts as if it had no leader until tiered storage has compared it with the bucket. */
-  awaitsBucket = false
   private currentLog: PartitionLog
   private currentDirectory: LogDirectory
   private readonly groupCommit: GroupCommit
@@ -112,7 +117,6 @@ export class HostedPartition implements Sleeper {
   private readonly lowWatermarkWaiters = new Set<() => void>()
   private verificationGuards: VerificationGuards | null = null
   private lagging: LaggingFollowers | null = null
-  private mirrorReplica: MirrorReplica | null = null
   private nextTicket = 1
   /** The leader to fetch from. It stays set while fetching is paused. */
   private following: { readonly leader: NodeId; readonly epoch: Epoch } | null = null
@@ -137,6 +141,7 @@ export class HostedPartition implements Sleeper {
     this.traffic = deps.traffic.addReplica(this)
     this.groupCommit = new GroupCommit(log, deps.clock, () => this.onDurableOffsetChanged())
     this.isDiskFull = directory.isFull
+    this.extension = deps.createExtension(this)
   }
 
   get log(): PartitionLog {
@@ -149,27 +154,6 @@ export class HostedPartition implements Sleeper {
 
   get isLeader(): boolean {
     return this.replica.role === 'leader'
-  }
-
-  /** Null for an ordinary topic. */
-  get mirror(): TopicMirror | null {
-    return this.mirrorReplica?.mirror ?? null
-  }
-
-  onRemoteProgress(): void {
-    this.deps.wakeFetches(this)
-  }
-
-  mirrorStatus(): { readonly isReady: boolean; readonly aborted: readonly AbortedBySeal[] } {
-    return {
-      isReady: this.mirrorReplica?.isReady ?? this.isLeader,
-      aborted: this.mirrorReplica?.aborted ?? [],
-    }
-  }
-
-  /** Null unless the mirror state forbids client writes. */
-  writeRefusal(): Refused | null {
-    return this.mirrorReplica?.writeRefusal() ?? null
   }
 
   /** How far the log is behind `leaderHighWatermark`. Null unless the replica follows a leader. */
@@ -221,26 +205,10 @@ export class HostedPartition implements Sleeper {
   /** Applies a changed topic configuration. A new `flush.messages` also covers existing records. */
   configure(config: LogConfig, minInsyncReplicas: number): void {
     this.log.config = config
-    this.maybeDropRemoteRecords()
+    this.extension.onConfigured()
     this.groupCommit.refresh()
     this.step({ type: 'configured', minInsyncReplicas })
     this.onDurableOffsetChanged()
-  }
-
-  private maybeDropRemoteRecords(): void {
-    if (this.log.config.isTieringSwitchedOff === true) this.dropRemoteRecords()
-  }
-
-  /** After tiering was switched off, the log starts with its first local record. */
-  dropRemoteRecords(): void {
-    const { logStartOffset, localLogStartOffset } = this.log
-    if (logStartOffset === localLogStartOffset) return
-    try {
-      this.moveLogStart(localLogStartOffset)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.deps.onDiskError(this, error)
-    }
   }
 
   private onDurableOffsetChanged(): void {
@@ -270,20 +238,12 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Applies the partition's metadata. Consumers that fetch from this follower are notified of a new epoch or of its leaving the ISR. */
-  assign(assignment: PartitionAssignment, mirror: TopicMirror | null): void {
+  assign(assignment: PartitionAssignment): void {
     const { replica } = this
     const { isInSyncFollower, leaderEpoch } = replica
     this.addingReplicas = assignment.addingReplicas
-    if (mirror === null) {
-      this.mirrorReplica?.close()
-      this.mirrorReplica = null
-      this.step({ type: 'assigned', assignment })
-    } else {
-      this.mirrorReplica ??= new MirrorReplica(this, mirror, this.deps)
-      this.mirrorReplica.assign(assignment, mirror)
-    }
+    this.extension.assign(assignment)
     if (this.isLeader) this.matchedEpoch = replica.leaderEpoch
-    this.maybeDropRemoteRecords()
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
 
@@ -311,7 +271,7 @@ export class HostedPartition implements Sleeper {
    */
   appendAsLeader(records: Buffer, now: Timestamp, isLent = false, origin = fromClient): AppendOutcome {
     assert(this.isLeader, `this broker is not the leader of ${this.name}`)
-    const refusal = origin.kind === 'client' ? this.writeRefusal() : null
+    const refusal = origin.kind === 'client' ? this.extension.writeRefusal() : null
     if (refusal !== null) return refusal
     this.requireFreeSpace()
     const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent, origin)
@@ -331,8 +291,7 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Ends an open transaction before this broker leads, so that no request sees it open. @throws DiskError, with nothing changed */
-  appendLostMarker(marker: EndTransactionMarker): void {
-    assert(this.awaitsBucket, `this broker is not about to lead ${this.name}`)
+  appendMarkerBeforeLeading(marker: EndTransactionMarker): void {
     this.requireFreeSpace()
     const now = this.deps.clock.wall()
     const origin = { kind: 'coordinator', transactionVersion: 0 } as const
@@ -347,7 +306,7 @@ export class HostedPartition implements Sleeper {
    * @throws DiskError, with nothing changed
    */
   writeAheadAsLeader(records: Buffer, now: Timestamp, pieceBytes: number): boolean {
-    if (!this.isLeader || this.directory.isFull || this.writeRefusal() !== null) return true
+    if (!this.isLeader || this.directory.isFull || this.extension.writeRefusal() !== null) return true
     return this.log.writeChunkAsLeader(records, this.replica.leaderEpoch, now, pieceBytes)
   }
 
@@ -365,20 +324,19 @@ export class HostedPartition implements Sleeper {
     return outcome
   }
 
-  /** Appends a source's batches unchanged, up to the first one above the leader epoch. @throws DiskError, with nothing changed */
-  appendMirrored(records: Buffer): FollowerOutcome {
-    if (!this.isLeader || !isFetching(this.mirror))
-      return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, `this broker does not mirror ${this.name}`)
-    const outcome = this.appendFetched(records, () => this.log.appendMirrored(records, this.replica.leaderEpoch))
+  /** Appends another log's batches unchanged, up to the first one above the leader epoch. @throws DiskError, with nothing changed */
+  appendUnchangedAsLeader(records: Buffer): FollowerOutcome {
+    assert(this.isLeader && !this.extension.hasOwnEpochs, `${this.name} does not take another log's batches`)
+    const outcome = this.appendFetched(records, () => this.log.appendUnchangedAsLeader(records, this.replica.leaderEpoch))
     if (outcome.kind === 'appended' && outcome.batches > 0) this.onAppended()
     return outcome
   }
 
-  /** Moves the empty log of a mirror's leader forward to the source's log start offset. @throws DiskError: ENOSPC with nothing changed */
-  startMirrorAt(offset: Offset): void {
+  /** Moves a leader's empty log forward. @throws DiskError: ENOSPC with nothing changed */
+  startEmptyLogAt(offset: Offset): void {
     const { logStartOffset, logEndOffset } = this.log
     assert(logStartOffset === logEndOffset, `${this.name} is not empty`)
-    if (!this.isLeader || !isFetching(this.mirror) || offset <= logEndOffset) return
+    if (offset <= logEndOffset) return
     this.directory.requireFreeSpace(truncationBytes)
     this.restartLogAt(offset)
     this.stepAppended()
@@ -460,7 +418,7 @@ export class HostedPartition implements Sleeper {
     this.onLogRestarted()
   }
 
-  /** Replaces a follower's log with records that are in remote storage. @throws DiskError: ENOSPC with nothing changed */
+  /** Replaces a follower's log with an empty one that continues `prefix`. @throws DiskError: ENOSPC with nothing changed */
   restartAfter(prefix: LogPrefix): void {
     this.directory.requireFreeSpace(truncationBytes + 2 * prefix.producerSnapshot.length)
     this.log.restartAfter(prefix)
@@ -570,7 +528,7 @@ export class HostedPartition implements Sleeper {
       case 'becameLeader':
         this.following = null
         this.log.maybeEndCompactionState()
-        if (!followsSource(this.mirror)) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
+        if (this.extension.hasOwnEpochs) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
         this.deps.unfollow(this)
         this.deps.touched(this, 'state')
         return this.deps.becameLeader(this)
@@ -596,7 +554,7 @@ export class HostedPartition implements Sleeper {
   /** Takes the replica offline: completes all waiting requests and stops fetching. The caller deletes or abandons the log. */
   close(): void {
     this.groupCommit.stop()
-    this.mirrorReplica?.close()
+    this.extension.close()
     this.unassign()
     this.deps.wakeQueue.cancel(this)
     this.deps.traffic.removeReplica(this)

@@ -25,7 +25,7 @@ import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
 import { logOpenFailure } from '../log-dirs/log-loading.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { AssignmentQueue } from './assignment-queue.ts'
-import { followsSource } from './mirror-rules.ts'
+import { followsSource } from './features/mirror-rules.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
 import { setAsideUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
@@ -35,6 +35,7 @@ import type { ReplicaMoves } from './moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
+import { mirrorStateOf, tiersOf } from './features/replica-features.ts'
 
 const corruptionCheckIntervalMs: Millis = 5_000
 const probeRetryMs: Millis = 500
@@ -220,7 +221,7 @@ export class HostedPartitions {
     if (topic === undefined) return
     const mirror = mirrorOf(image, name)
     for (const hosted of this.byTopic.get(topic.id)?.values() ?? []) {
-      if (mirror !== null || hosted.mirror !== null) this.assignCurrent(hosted)
+      if (mirror !== null || mirrorStateOf(hosted) !== null) this.assignCurrent(hosted)
     }
   }
 
@@ -230,7 +231,7 @@ export class HostedPartitions {
     const settings = this.options.settings.of(partition.topic)
     if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
     partition.configure(settings.log, settings.topic.minInsyncReplicas)
-    if (partition.awaitsBucket) this.assignCurrent(partition)
+    if (tiersOf(partition).awaitsBucket) this.assignCurrent(partition)
   }
 
   onBrokersChanged(): void {
@@ -241,7 +242,8 @@ export class HostedPartitions {
   /** A mirror's replica does not wait, because its leader epoch and its mirror state change together. */
   private onPartitionChanged(topic: TopicImage, state: PartitionImage): void {
     const hosted = this.peek(topic.id, state.partition)
-    if (hosted?.mirror === null && state.replicas.includes(this.options.brokerId)) this.assignmentQueue.add(hosted, state)
+    if (hosted !== undefined && mirrorStateOf(hosted) === null && state.replicas.includes(this.options.brokerId))
+      this.assignmentQueue.add(hosted, state)
     else this.onPartition(topic, state)
   }
 
@@ -343,12 +345,12 @@ export class HostedPartitions {
     this.reportDirectory(hosted, state)
     const awaitsBucket = uploadedOffset === undefined && this.mustAwaitBucket(hosted, state)
     let storedHighWatermark = hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition)
-    if (hosted.awaitsBucket && !awaitsBucket) {
+    if (tiersOf(hosted).awaitsBucket && !awaitsBucket) {
       storedHighWatermark = Math.max(hosted.replica.highWatermark, uploadedOffset ?? 0)
       // The replica would ignore an assignment with the same partition epoch.
       hosted.unassign()
     }
-    hosted.awaitsBucket = awaitsBucket
+    tiersOf(hosted).awaitsBucket = awaitsBucket
     const assignment = {
       topicId: state.topicId,
       replicas: state.replicas,
@@ -367,7 +369,7 @@ export class HostedPartitions {
       logStartOffset: hosted.log.logStartOffset,
       storedHighWatermark,
     }
-    hosted.assign(assignment, mirrorOf(this.options.image, hosted.topic))
+    hosted.assign(assignment)
   }
 
   /** Opens the replicas that could not be opened while a directory was full. */

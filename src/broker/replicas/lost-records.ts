@@ -5,7 +5,7 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import { mirrorOf, promotionEpochGap, type TopicMirror } from '../../metadata/mirrors.ts'
 import { recoveryGaps, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { HostedPartition } from './hosted-partition.ts'
-import { followsSource } from './mirror-rules.ts'
+import { followsSource } from './features/mirror-rules.ts'
 
 /**
  * Whether the partition's leader may lack records that were committed in `epoch`. A clean election keeps them all, so this takes an unclean

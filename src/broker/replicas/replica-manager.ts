@@ -27,6 +27,7 @@ import { FlushClaimKeeper } from './flush-claim.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
 import { fetcherOptions, ReplicaFetcherManager } from './fetchers/replica-fetcher-manager.ts'
 import { CorruptReplicas } from './corrupt-replicas.ts'
+import { ReplicaFeatures } from './features/replica-features.ts'
 
 const isrRetryBackoffMs = 50
 const fetchSessionEvictionMs = 120_000
@@ -192,16 +193,17 @@ export class ReplicaManager {
     return highWatermarks
   }
 
-  private createPartitionDeps({ ports, config, wakeQueue, traffic }: BrokerContext, events: ReplicaEvents): PartitionDeps {
+  private createPartitionDeps({ ports, config, view, wakeQueue, traffic }: BrokerContext, events: ReplicaEvents): PartitionDeps {
     const { proposals, isrChanges } = this
     // Followers that serve consumers need each new high watermark at once, so it wakes their fetches like a change of state.
     const highWatermarkTouch = replicaSelectorOf(config.staticConfig) === null ? 'highWatermark' : 'state'
-    return {
+    const deps: PartitionDeps = {
       clock: ports.clock,
       log: ports.log,
       wakeQueue,
       traffic,
       onDiskError: events.onDiskError,
+      createExtension: (partition) => new ReplicaFeatures(partition, deps, view),
       proposeIsr: (partition, effect) => proposals.propose(partition, effect),
       follow: (partition, leader, epoch) => {
         ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)
@@ -222,5 +224,6 @@ export class ReplicaManager {
         if (kind !== 'appended') events.onPartitionChanged(partition)
       },
     }
+    return deps
   }
 }

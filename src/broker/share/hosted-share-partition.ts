@@ -50,6 +50,7 @@ import type { ShareSettings } from './share-settings.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
 import { type WriteFailure, WriteFailures } from './write-failures.ts'
 import { retryNowWindowMs } from '../../protocol/queues/retry-now.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 /** The knowledge of a partition's leader that outlives its share-partitions, within one leader epoch. */
 export interface LeaderMemory {
@@ -303,7 +304,7 @@ export class HostedSharePartition implements Sleeper {
     // The estimate must not leave out a large batch for which the response has space.
     const sized = fetch.maxBytes < request.maxBytes && request.maxBytes >= hosted.log.config.maxMessageBytes
     const bounds = sized ? { ...fetch, minOneMessage: true } : fetch
-    const tiered = TieredRead.of(hosted, offset, request.reader, this)
+    const tiered = TieredRead.of(tiersOf(hosted), offset, request.reader, this)
     const source = tiered === null ? hosted : { log: tiered }
     const outcome = settings.readCommitted ? readCommitted(source, bounds) : readForConsumer(source.log, bounds)
     const acquire = (read: Awaited<typeof outcome>) => (read.kind === 'read' ? this.scanAndAcquire(request, offset, read) : null)
@@ -579,7 +580,7 @@ export class HostedSharePartition implements Sleeper {
     try {
       const { clock } = this.deps
       const timestamp = Math.max(0, Math.floor(clock.wall() - offsetReset.durationMs))
-      const found = await offsetForTimestamp(this.hosted, timestamp, clock.mono() + remoteLookupMsMax)
+      const found = await offsetForTimestamp(tiersOf(this.hosted), timestamp, clock.mono() + remoteLookupMsMax)
       return Math.min(found?.offset ?? highWatermark, highWatermark)
     } catch (error) {
       if (error instanceof RemoteTimeoutError) return null

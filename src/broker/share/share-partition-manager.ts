@@ -21,6 +21,7 @@ import type { TimerWriter } from './copies/timer-writer.ts'
 import { HostedSharePartition, type JobReports, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { OutcomeHistory } from './outcome-history.ts'
 import { type ShareGroupSettings, type ShareSettings, shareSettingsOf } from './share-settings.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 
@@ -146,7 +147,7 @@ export class SharePartitionManager {
   /** This broker must lead the partition. Without a session of the group, it is freed once it is idle. Null after `stop`. */
   load(groupId: string, hosted: HostedPartition, isNewInSession: boolean): HostedSharePartition | null {
     // The start offset may be beyond the records that a restore has copied so far, and a load would reset it.
-    if (this.isStopped || isRestoring(hosted.mirror)) return null
+    if (this.isStopped || isRestoring(mirrorStateOf(hosted))) return null
     const ofGroup = this.byGroup.get(groupId) ?? new Map<HostedPartition, HostedSharePartition>()
     const loaded = ofGroup.get(hosted)
     if (loaded !== undefined) {

@@ -3,10 +3,11 @@ import { conflictKey, isKept, lostHistoryKey } from '../../log/remote/object-nam
 import { isFetching } from '../../metadata/mirrors.ts'
 import type { TieredReplica } from './context.ts'
 import { divergingEpoch } from './tiering-rules.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 /** Marks the earlier history if it has uploaded records that the leader lacks. The bucket may have their only copy. */
 export async function markLostHistory({ hosted, listing, context, isActive }: TieredReplica): Promise<void> {
-  if (!isActive || !hosted.isLeader || !context.owner.mayWrite || isFetching(hosted.mirror)) return
+  if (!isActive || !hosted.isLeader || !context.owner.mayWrite || isFetching(mirrorStateOf(hosted))) return
   const { segments, logStarts, lostHistories } = listing.contents
   // The log start moves the first entry of the log's epochs, but not the replica's own epoch start.
   const epochs = [...hosted.log.epochs, { epoch: hosted.replica.leaderEpoch, startOffset: hosted.replica.epochStartOffset }]

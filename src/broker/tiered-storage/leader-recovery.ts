@@ -9,10 +9,11 @@ import { manifestKey, parseObjectKey, type RemoteSegment } from '../../log/remot
 import { corruptRangeOf, readBack } from '../../log/remote/read-back.ts'
 import { loadIndexes, loadManifest, loadProducerSnapshot } from '../../log/remote/segment-objects.ts'
 import { abortMarkers } from '../../log/seal.ts'
-import { followsSource } from '../replicas/mirror-rules.ts'
+import { followsSource } from '../replicas/features/mirror-rules.ts'
 import type { TieredReplica } from './context.ts'
 import { type FolderContents, isDamage } from './partition-listing.ts'
 import { impliedLogStart } from './tiering-rules.ts'
+import { mirrorStateOf, tiersOf } from '../replicas/features/replica-features.ts'
 
 /** The partition is unavailable during the check. Local records that remain unchecked are set aside. */
 const readBackMsMax: Millis = 30_000
@@ -22,7 +23,8 @@ export async function recoverLeader(tiered: TieredReplica): Promise<void> {
   const { hosted, listing, context } = tiered
   const { log } = hosted
   const { leaderEpoch } = hosted.replica
-  const isWanted = (): boolean => tiered.isActive && hosted.awaitsBucket && hosted.replica.leaderEpoch === leaderEpoch && hosted.log === log
+  const isWanted = (): boolean =>
+    tiered.isActive && tiersOf(hosted).awaitsBucket && hosted.replica.leaderEpoch === leaderEpoch && hosted.log === log
   const steps = [
     () => context.owner.ensureClaimsAdopted(),
     () => listing.refresh(),
@@ -45,7 +47,7 @@ export async function maybeRecordElection(tiered: TieredReplica): Promise<void> 
 
 /** The epoch of the last unclean election, if this leader still has to store it. */
 export function unstoredElection({ hosted, listing, context }: TieredReplica): Epoch | null {
-  if (!(hosted.isLeader || hosted.awaitsBucket) || followsSource(hosted.mirror)) return null
+  if (!(hosted.isLeader || tiersOf(hosted).awaitsBucket) || followsSource(mirrorStateOf(hosted))) return null
   const { elections, lostHistories } = listing.contents
   const uncleanEpoch = context.replicas.image.partition(hosted.topicId, hosted.partition)?.uncleanEpoch ?? NO_EPOCH
   const epoch = Math.max(uncleanEpoch, lostHistories.at(-1)?.beforeEpoch ?? NO_EPOCH)
@@ -53,7 +55,7 @@ export function unstoredElection({ hosted, listing, context }: TieredReplica): E
 }
 
 export function recoveryProblem({ hosted, context }: TieredReplica, failure: string | undefined): string | null {
-  if (!hosted.awaitsBucket) return null
+  if (!tiersOf(hosted).awaitsBucket) return null
   return (
     `${hosted.name} is unavailable after an unclean election until its leader has read ${context.store.url}, which may have later records` +
     `${failure === undefined ? '' : ` (${failure})`}. Repair the store. To continue without those records and reuse their offsets, run ` +
@@ -211,6 +213,6 @@ async function completeTransactions({ hosted, listing, context }: TieredReplica,
         `${hosted.log.logEndOffset}. Consumers may read only a part of the transaction; check it in the application.`
       log.write('warn', 'remote-transaction-incomplete', message)
     } else log.write('warn', 'remote-log-recovered', `${subject} was aborted. Writing its lost marker again.`)
-    hosted.appendLostMarker({ ...marker, committed })
+    tiersOf(hosted).appendLostMarker({ ...marker, committed })
   }
 }

@@ -18,6 +18,7 @@ import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { damageKinds, MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
 import { OwnershipFile } from './ownership/ownership-file.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 const properties = {
   'remote.log.storage.system.enable': 'true',
@@ -468,7 +469,7 @@ test("a rebuild that keeps failing delays the leader's local retention only for 
   const { world, bucket, addSegments, hosted, until, follower } = await setUpRebuild()
   bucket.fault = ({ node }) => (node === follower ? { problem: 'unavailable' } : null)
   world.start(follower)
-  await until(() => hosted().rebuildingFollowers !== null)
+  await until(() => tiersOf(hosted()).rebuildingFollowers !== null)
   await addSegments(1)
   await world.clock.advance(10_000)
   assert.equal(hosted().log.localLogStartOffset, 2)

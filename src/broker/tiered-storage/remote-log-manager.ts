@@ -27,6 +27,7 @@ import { lookUpPrefix } from './prefix-lookup.ts'
 import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
 import { UploadThrottle } from './upload-throttle.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention'>
 
@@ -183,18 +184,18 @@ export class RemoteLogManager {
     if (folder === null || hosted.log.failure !== null || !isCurrent()) return undefined
     const path = partitionFolder(topicFolder(identity.clusterId, folder), hosted.partition)
     // A metadata snapshot can hide that tiering was turned off and on again. A recovery changes the folder without deleting one.
-    if ((this.lastFolders.get(hosted) ?? path) !== path && recoveryOffsetOf(view.image) === null) hosted.dropRemoteRecords()
+    if ((this.lastFolders.get(hosted) ?? path) !== path && recoveryOffsetOf(view.image) === null) tiersOf(hosted).dropRemoteRecords()
     this.lastFolders.set(hosted, path)
     const partition = new TieredPartition(this.context, hosted, path, isCurrent)
     this.partitions.set(hosted, partition)
-    hosted.remote = this.reader.open(partition)
+    tiersOf(hosted).remote = this.reader.open(partition)
     partition.wakeIfChanged()
     return partition
   }
 
   private remove(partition: TieredPartition): void {
     partition.stop()
-    partition.hosted.remote = null
+    tiersOf(partition.hosted).remote = null
     this.partitions.delete(partition.hosted)
   }
 

@@ -1,5 +1,6 @@
 import type { Millis, Offset } from '../../base/units.ts'
 import type { TieredReplica } from './context.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 /** A follower that never finishes must not fill the leader's disk. */
 const delayMsMax: Millis = 30_000
@@ -22,13 +23,13 @@ export class RetentionDelay {
   limit(expiredUntil: Offset): Offset {
     const { hosted, context } = this.tiered
     const now = context.ports.clock.mono()
-    const isRebuilding = hosted.replica.followers.some((it) => !it.inIsr && hosted.rebuildingFollowers?.has(it.brokerId) === true)
+    const isRebuilding = hosted.replica.followers.some((it) => !it.inIsr && tiersOf(hosted).rebuildingFollowers?.has(it.brokerId) === true)
     if (isRebuilding && !hosted.directory.isFull) {
       this.endsAt ??= now + delayMsMax
       if (now < this.endsAt) return Math.min(expiredUntil, Math.max(this.releasedUntil, hosted.log.logStartOffset))
       this.releasedUntil = expiredUntil
     }
-    hosted.rebuildingFollowers = null
+    tiersOf(hosted).rebuildingFollowers = null
     this.endsAt = null
     return expiredUntil
   }

@@ -25,6 +25,7 @@ import { RemoteScrubber } from './remote-scrubber.ts'
 import { SegmentRoller } from './segment-roller.ts'
 import { SegmentUploader } from './segment-uploader.ts'
 import { impliedLogStart } from './tiering-rules.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 /** Readers of a missing offset cause at most one listing in this time. */
 const relistMsMin: Millis = 5_000
@@ -243,7 +244,7 @@ export class TieredPartition implements TieredReplica {
 
   private async maintain(): Promise<Millis> {
     await this.attempt('Recovery', () => recoverLeader(this))
-    if (this.hosted.awaitsBucket) return this.delayMs()
+    if (tiersOf(this.hosted).awaitsBucket) return this.delayMs()
     await this.attempt('Listing', () => this.maybeListAll())
     await this.attempt('Election upload', () => maybeRecordElection(this))
     await this.attempt('Marker listing', async () => {

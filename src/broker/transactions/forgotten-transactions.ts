@@ -23,7 +23,6 @@ import type { ListedOwner, OwnerFilters } from '../../protocol/messages/move-tra
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
-import { followsSource } from '../replicas/mirror-rules.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
 import type { MarkerWriter } from './marker-writer.ts'
 
@@ -118,7 +117,7 @@ export class ForgottenTransactions {
     if (stateTopic === undefined) return []
     const isStateLossy = stateTopic.partitions.some(isLossy)
     return [...this.deps.hosted.all()].filter(
-      (it) => it.isLeader && !followsSource(it.mirror) && (isStateLossy || isLossy(image.partition(it.topicId, it.partition))),
+      (it) => it.isLeader && it.extension.hasOwnEpochs && (isStateLossy || isLossy(image.partition(it.topicId, it.partition))),
     )
   }
 

@@ -2,6 +2,7 @@ import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import { mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 /** The time for a coordinator to abort a transaction after its timeout (ProducerStateManager.LATE_TRANSACTION_BUFFER_MS). */
 const lateTransactionBufferMs: Millis = 300_000
@@ -14,6 +15,6 @@ export function lateTransactionPartitions(clock: Clock, config: ServerConfig, ho
   const lateBefore = clock.mono() - config.transactionMaxTimeoutMs - lateTransactionBufferMs
   const partitions: string[] = []
   for (const it of hosted.all())
-    if (it.isLeader && it.mirror === null && (it.log.oldestTransaction()?.seenAt ?? Infinity) < lateBefore) partitions.push(it.name)
+    if (it.isLeader && mirrorStateOf(it) === null && (it.log.oldestTransaction()?.seenAt ?? Infinity) < lateBefore) partitions.push(it.name)
   return partitions
 }

@@ -11,8 +11,9 @@ import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
-import { followsSource } from '../replicas/mirror-rules.ts'
+import { followsSource } from '../replicas/features/mirror-rules.ts'
 import { findLastCommit } from './last-commit.ts'
+import { mirrorReplicaOf, mirrorStateOf } from '../replicas/features/replica-features.ts'
 
 export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
@@ -78,11 +79,11 @@ export class MarkerWriter {
     const { topic } = partition
     if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(partition.partition, marker)
     // A client can add such a partition to its transaction, but cannot write to it.
-    if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && followsSource(partition.mirror))) return ErrorCode.NONE
+    if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && followsSource(mirrorStateOf(partition)))) return ErrorCode.NONE
     const deadline = clock.mono() + view.config.requestTimeoutMs
     return appendAndCommit(this.deps, partition, deadline, () => {
       // Before the seal, the marker could end a mirrored transaction that has the same producer id.
-      const isUnsealed = partition.mirror !== null && !partition.mirrorStatus().isReady
+      const isUnsealed = mirrorReplicaOf(partition)?.isReady === false
       return isUnsealed
         ? refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the log is not sealed')
         : partition.appendMarker(this.forLog(partition, marker), clock.wall())

@@ -171,7 +171,6 @@ export interface FakePartitionOptions {
 
 /** A partition with one record at each offset. Each timestamp is ten times the offset, and each leader epoch is 7. */
 export class FakePartition implements ServedPartition {
-  readonly mirror = null
   readonly topic: string
   readonly partition: number
   readonly topicId = topicId
@@ -179,7 +178,7 @@ export class FakePartition implements ServedPartition {
   readonly watchers = new Set<() => void>()
   readonly log
   readonly replica
-  readonly remote = null
+  readonly extension
 
   constructor(options: FakePartitionOptions = {}) {
     const { logStartOffset = 0, logEndOffset = 10, highWatermark = 8, epochStartOffset = 0, cleanup = ['delete'] } = options
@@ -207,6 +206,7 @@ export class FakePartition implements ServedPartition {
         { producerId: 5, producerEpoch: 0, lastSequence: 9, lastTimestamp: 90, coordinatorEpoch: -1, currentTxnStartOffset: -1 },
       ],
     }
+    this.extension = { hasOwnEpochs: true, mirrorReplica: null, tiers: { log: this.log, remote: null } }
     this.replica = {
       highWatermark,
       leaderEpoch: 7,

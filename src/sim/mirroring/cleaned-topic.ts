@@ -9,6 +9,7 @@ import { checkRule } from '../violation.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import type { ObservedSite } from './observed-site.ts'
 import { checkSameRecords } from './rules.ts'
+import { mirrorStateOf } from '../../broker/replicas/features/replica-features.ts'
 
 export const cleanedTopic = 'cleaned'
 export const cleanupProperties = {
@@ -53,7 +54,7 @@ export class CleanedTopic {
       await sleep(source.world, pauseMsMax)
       isCopied = replicas().every(({ hosted }) => hosted.log.logEndOffset - 1 === offset)
     }
-    const gapEnds = replicas().flatMap(({ hosted }) => hosted.mirror?.gaps.map((it) => it.to) ?? [])
+    const gapEnds = replicas().flatMap(({ hosted }) => mirrorStateOf(hosted)?.gaps.map((it) => it.to) ?? [])
     const from = this.policy === 'compact' ? 0 : Math.max(...gapEnds, ...replicas().map((it) => it.hosted.log.logStartOffset))
     let expected: LoggedRecord[] | undefined
     for (const { site, node } of replicas()) {
@@ -89,7 +90,7 @@ function checkGapsAreReported(site: ObservedSite): void {
   for (const { node, hosted } of site.replicas(cleanedTopic).filter((it) => it.hosted.isLeader)) {
     let next = Infinity
     for (const { offset } of site.world.recordsOf(node, cleanedTopic, 0)) {
-      const isExplained = offset <= next || hosted.mirror?.gaps.some((it) => it.from <= next && offset <= it.to) === true
+      const isExplained = offset <= next || mirrorStateOf(hosted)?.gaps.some((it) => it.from <= next && offset <= it.to) === true
       checkRule(isExplained, 'M-2', () => `${hosted.name} on ${site.name} lacks the offsets from ${next} to ${offset - 1}`)
       next = offset + 1
     }

@@ -21,6 +21,7 @@ import { isPromotion, type MirroringOptions, type SwitchKind } from './options.t
 import { Pair } from './pair.ts'
 import { Producers } from './producers.ts'
 import { acceptsWrites, checkAgreement, checkPromotion, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
+import { mirrorStateOf } from '../../broker/replicas/features/replica-features.ts'
 
 const pauseProbability = 0.2
 /** Long enough for the source's retention to overtake a paused mirror. */
@@ -255,10 +256,11 @@ function isSealed(site: ObservedSite): boolean {
 }
 
 function isIdleAtEndOf(site: ObservedSite, source: ObservedSite): boolean {
-  return site.replicas().every(({ hosted: { partition, log, replica, isLeader, mirror } }) => {
+  return site.replicas().every(({ hosted }) => {
+    const { partition, log, replica, isLeader } = hosted
     const { end } = source.log(partition)
     const isStable = !isLeader || log.lastStableOffset(replica.highWatermark) === end
-    return log.logEndOffset === end && isStable && mirror?.state === (site === source ? 'stopped' : 'mirroring')
+    return log.logEndOffset === end && isStable && mirrorStateOf(hosted)?.state === (site === source ? 'stopped' : 'mirroring')
   })
 }
 

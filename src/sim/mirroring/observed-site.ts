@@ -14,6 +14,7 @@ import type { EventLog } from '../scenario/event-log.ts'
 import { checkRule } from '../violation.ts'
 import { cleanedTopic } from './cleaned-topic.ts'
 import { CommittedLog, type LoggedRecord } from './committed-log.ts'
+import { mirrorStateOf } from '../../broker/replicas/features/replica-features.ts'
 
 /** mirror → switching → primary → replaced → failing-back → mirror. A site is `switching` or `failing-back` while that command runs. */
 export type Role = 'mirror' | 'switching' | 'primary' | 'replaced' | 'failing-back'
@@ -80,7 +81,8 @@ export class ObservedSite {
     }
     for (const { node, hosted } of this.replicas()) {
       if (!hosted.isLeader) continue
-      const { mirror, partition } = hosted
+      const { partition } = hosted
+      const mirror = mirrorStateOf(hosted)
       const { leaderEpoch, highWatermark } = hosted.replica
       const { latestEpoch } = hosted.log
       const log = this.log(partition)

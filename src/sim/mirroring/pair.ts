@@ -15,6 +15,7 @@ import { PairFaults } from './faults.ts'
 import { transactionTimeoutMs } from './moving/context.ts'
 import { ObservedSite } from './observed-site.ts'
 import { isPromotion, type MirroringOptions } from './options.ts'
+import { mirrorStateOf } from '../../broker/replicas/features/replica-features.ts'
 
 const stepMs: Millis = 10
 const stepsPerReplicaCheck = 25
@@ -147,7 +148,9 @@ export class Pair {
 
   private describeReplicas(): string {
     const lines = [this.east, this.west].flatMap((site) =>
-      [...site.replicas(), ...site.replicas(cleanedTopic)].map(({ node, hosted: { name, replica, log, mirror } }) => {
+      [...site.replicas(), ...site.replicas(cleanedTopic)].map(({ node, hosted }) => {
+        const { name, replica, log } = hosted
+        const mirror = mirrorStateOf(hosted)
         const state = `${replica.role} in epoch ${replica.leaderEpoch}, ${mirror?.state ?? 'no mirror'}`
         const offsets = `stable ${log.lastStableOffset(replica.highWatermark)}, committed ${replica.highWatermark}, end ${log.logEndOffset}`
         return `  ${name} on ${site.world.placeOf(node)}: ${state}, ${offsets} ${mirror?.detail ?? ''}`

@@ -18,6 +18,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../cluster-requests.ts'
 import { ClusterWorld } from '../cluster-world.ts'
 import { imageOf, restoreImage } from '../disk-image.ts'
+import { tiersOf } from '../../broker/replicas/features/replica-features.ts'
 
 const at = { topic: 't', partition: 0 }
 const waitMs = 60_000
@@ -156,7 +157,7 @@ test('an unclean election waits for the store across a restart; a clean one and 
   const restart = () => world.stop(1).then(() => world.startAll(waitMs))
   for (const fault of [loseDisks, restart]) {
     await fault()
-    await until(() => replicas().some((it) => it.awaitsBucket))
+    await until(() => replicas().some((it) => tiersOf(it).awaitsBucket))
     assert.equal((await produce(batchOf('x'))).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     assert.equal((await read(1)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     assert.ok(tiered().status().isUnsafe)
@@ -177,7 +178,7 @@ test('records that an operator has given up return neither in a restore nor afte
   await upload(batchOf('a', 'b'))
   world.bucket.fault = () => ({ problem: 'unavailable' })
   await loseDisks()
-  await until(() => replicas().some((it) => it.awaitsBucket))
+  await until(() => replicas().some((it) => tiersOf(it).awaitsBucket))
   await setRecovery('false')
   await untilLeads()
   world.bucket.fault = () => null
@@ -212,7 +213,7 @@ test('lost markers are written again with their outcomes, despite a power loss i
     world.kill(1)
     world.replaceLogDisks(1)
     node.disk.fault = (_action, path) => {
-      if (!path.includes('/t-0') || !replicas().some((it) => it.awaitsBucket) || ++writes < crashAt) return null
+      if (!path.includes('/t-0') || !replicas().some((it) => tiersOf(it).awaitsBucket) || ++writes < crashAt) return null
       world.kill(1, true)
       node.disk.fault = () => 'EIO'
       return 'EIO'
@@ -294,7 +295,7 @@ for (const suffix of ['.log', '.indexes'])
     if (suffix === '.log') world.bucket.objects.delete(key)
     else await world.run(store.put(key, bytes.subarray(1)))
     await loseDisks()
-    await until(() => replicas().some((it) => it.awaitsBucket))
+    await until(() => replicas().some((it) => tiersOf(it).awaitsBucket))
     await world.clock.advance(2_000)
     assert.match(await findings(), /^remote-storage-unsafe: .*offsets 1 to 1, is damaged/)
     await world.run(store.put(key, bytes))

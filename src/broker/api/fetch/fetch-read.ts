@@ -15,7 +15,7 @@ import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
 import type { CommittedRead } from '../../replicas/committed-read.ts'
 import { mayHaveLostRecords } from '../../replicas/lost-records.ts'
-import { followsSource } from '../../replicas/mirror-rules.ts'
+import { mirrorStateOf, tiersOf } from '../../replicas/features/replica-features.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]
 
@@ -84,10 +84,11 @@ export function admitFetch(
     const divergingEpoch = { epoch: log.latestEpoch, endOffset: log.logStartOffset }
     return { ...withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.NONE)), divergingEpoch }
   }
-  if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
+  if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset))
+    (tiersOf(hosted).rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
   const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
   // A restore commits the offsets before it copies the records. An error would make the consumer reset its position.
-  if (requested.fetchOffset > log.logEndOffset && !isFollower(fetcher) && isRestoring(hosted.mirror)) return null
+  if (requested.fetchOffset > log.logEndOffset && !isFollower(fetcher) && isRestoring(mirrorStateOf(hosted))) return null
   if (requested.fetchOffset < startOffset || requested.fetchOffset > log.logEndOffset) return outOfRange(hosted, requested)
   const isOutdated = isFollower(fetcher) && !mayContinue(hosted, requested, fetcher)
   // The offset of an outdated log must not bring it into the ISR. A lower one takes it out.
@@ -183,7 +184,7 @@ function checkDivergence(hosted: HostedPartition, requested: PartitionFetch, isF
   // Fast path: the fetcher's last record is in the leader's latest epoch.
   if (requested.lastFetchedEpoch === log.latestEpoch && requested.fetchOffset <= log.logEndOffset) return null
   // An empty mirror has no epochs, so only the offsets can be compared.
-  if (log.latestEpoch < 0 && followsSource(hosted.mirror)) return null
+  if (log.latestEpoch < 0 && !hosted.extension.hasOwnEpochs) return null
   const end = log.endOffsetForEpoch(requested.lastFetchedEpoch)
   const latest = isFollower ? log.endOffsetForEpoch(log.latestEpoch) : noEpoch
   const divergingEpoch = divergence(requested.lastFetchedEpoch, requested.fetchOffset, end, latest)

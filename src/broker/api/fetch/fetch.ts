@@ -33,12 +33,13 @@ import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
-import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
+import { recentSwitchOffset } from '../../replicas/features/recent-switch.ts'
 import { expectReset } from '../partitions/position-resets.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../scheduling/wake-queue.ts'
 import { memoryWaitMsMax, ReadPermit } from './read-permit.ts'
 import { admitUnreadableReport } from './unreadable-partitions.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 export interface FetchDeps {
   readonly clock: Clock
@@ -463,7 +464,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     bytesMax: number,
   ): Found | Promise<Found> {
     const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
-    const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, this.connection, hosted)
+    const tiered = isFollower(this.fetcher) ? null : TieredRead.of(tiersOf(hosted), requested.fetchOffset, this.connection, tiersOf(hosted))
     const compactionId = hosted.log.compactionState.id
     const digest = (read: ReadOutcome): Found => {
       // The cleaner has removed tombstones or markers during the read, so the compaction state no longer describes these records.
@@ -511,7 +512,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** The fetch may now last `remote.fetch.max.wait.ms` (KIP-1018). Any record completes it, so that local partitions are not delayed. */
   private awaitingDownload(hosted: HostedPartition, requested: SessionPartition): Found {
     if (!this.admitted) {
-      this.deadline = Math.max(this.deadline, this.deps.clock.mono() + (hosted.remote?.fetchMaxWaitMs ?? 0))
+      this.deadline = Math.max(this.deadline, this.deps.clock.mono() + (tiersOf(hosted).remote?.fetchMaxWaitMs ?? 0))
       this.minBytes = Math.min(this.minBytes, 1)
     }
     return found(requested, fetched(hosted, requested, this.fetcher, null), 0, true)
@@ -520,7 +521,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** The error waits with the other partitions, for at most `remote.fetch.max.wait.ms`, or the client would fetch in a busy loop. */
   private unreadable(hosted: HostedPartition, requested: SessionPartition): Found {
     const result = this.awaitingDownload(hosted, requested)
-    this.deadline = Math.min(this.deadline, this.deps.clock.mono() + (hosted.remote?.fetchMaxWaitMs ?? 0))
+    this.deadline = Math.min(this.deadline, this.deps.clock.mono() + (tiersOf(hosted).remote?.fetchMaxWaitMs ?? 0))
     this.unreadablePartitions ??= new Set()
     this.unreadablePartitions.add(requested)
     return result

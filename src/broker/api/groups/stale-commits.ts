@@ -6,7 +6,7 @@ import type { Handler, RequestContext, RequestOf } from '../../../network/server
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { unverifiedGroupLog } from '../../coordinators/unverified-groups.ts'
 import type { EndOffsets } from '../../lag/end-offsets.ts'
-import { arrivalWindowMs, failoverLinkOf, isSwitchedHere } from '../../replicas/recent-switch.ts'
+import { arrivalWindowMs, failoverLinkOf, isSwitchedHere } from '../../replicas/features/recent-switch.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand } from './group-command.ts'
 import { refusal } from './offset-commit.ts'

@@ -7,6 +7,7 @@ import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import { readEpochField } from '../../../protocol/read-epoch-field.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 type PartitionRequest = RequestOf<'deleteRecords'>['topics'][number]['partitions'][number]
 type DeletionListener = (topic: string, partition: number, offset: Offset) => void
@@ -53,7 +54,7 @@ function deleteFrom(
   if (isInternalTopic(topic) && !deletesCorruption) return failed(request, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if ('error' in access) return failed(request, access.error)
   const { partition } = access
-  if (!isWritable(partition.mirror)) return failed(request, ErrorCode.POLICY_VIOLATION)
+  if (!isWritable(mirrorStateOf(partition))) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { cleanupCompact, cleanupDelete } = partition.log.config
   if (cleanupCompact && !cleanupDelete && !deletesCorruption) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { highWatermark } = partition.replica

@@ -10,7 +10,7 @@ import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/serve
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
 import { takeResetOffset } from './position-resets.ts'
-import { followsSource } from '../../replicas/mirror-rules.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 type TopicRequest = RequestOf<'listOffsets'>['topics'][number]
 type PartitionRequest = TopicRequest['partitions'][number]
@@ -141,15 +141,15 @@ class OffsetLookup {
       case earliestLocal:
         return withEpoch(log.localLogStartOffset)
       case latestTiered:
-        return withEpoch((partition.remote?.endOffset ?? 0) - 1)
+        return withEpoch((tiersOf(partition).remote?.endOffset ?? 0) - 1)
       case earliestPendingUpload: {
-        const uploadedEnd = partition.remote?.endOffset ?? null
+        const uploadedEnd = tiersOf(partition).remote?.endOffset ?? null
         return withEpoch(uploadedEnd === null ? -1 : Math.max(uploadedEnd, log.logStartOffset))
       }
       case maxTimestamp:
-        return this.timed(partition, request, await offsetOfMaxTimestamp(partition, this.deadline, this.reader))
+        return this.timed(partition, request, await offsetOfMaxTimestamp(tiersOf(partition), this.deadline, this.reader))
       default:
-        return this.timed(partition, request, await offsetForTimestamp(partition, request.timestamp, this.deadline, this.reader))
+        return this.timed(partition, request, await offsetForTimestamp(tiersOf(partition), request.timestamp, this.deadline, this.reader))
     }
   }
 
@@ -174,7 +174,7 @@ class OffsetLookup {
 
   /** A consumer validates its position with this epoch, and the log of a mirror has only the source's epochs. */
   private epochAtEnd(partition: ServedPartition): number {
-    return followsSource(partition.mirror) ? partition.log.epochForOffset(this.visibleEnd(partition) - 1) : partition.replica.leaderEpoch
+    return partition.extension.hasOwnEpochs ? partition.replica.leaderEpoch : partition.log.epochForOffset(this.visibleEnd(partition) - 1)
   }
 
   private isBehind(partition: ServedPartition): boolean {

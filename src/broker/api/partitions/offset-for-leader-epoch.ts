@@ -11,7 +11,6 @@ import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
-import { followsSource } from '../../replicas/mirror-rules.ts'
 
 type PartitionRequest = RequestOf<'offsetForLeaderEpoch'>['topics'][number]['partitions'][number]
 type TopicResult = NonNullable<ResponseDraftOf<'offsetForLeaderEpoch'>['topics']>[number]
@@ -61,9 +60,9 @@ async function endWithChecksum(broker: HandlerContext, topic: string, request: P
 }
 
 /** The leader of a mirror records no epoch start, so an epoch above those of its log ends at the log end. */
-function epochEnd({ log, mirror }: ServedPartition, epoch: Epoch): EpochEnd {
+function epochEnd({ log, extension }: ServedPartition, epoch: Epoch): EpochEnd {
   const end = log.endOffsetForEpoch(epoch)
-  if (end.epoch !== NO_EPOCH || epoch < 0 || !followsSource(mirror)) return end
+  if (end.epoch !== NO_EPOCH || epoch < 0 || extension.hasOwnEpochs) return end
   const latest = log.epochForOffset(log.logEndOffset)
   return { epoch: latest === NO_EPOCH ? epoch : latest, endOffset: log.logEndOffset }
 }

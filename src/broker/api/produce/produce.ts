@@ -375,7 +375,7 @@ class ProduceOperation implements BatchSource {
     if (partition === undefined) return this.notHosted(name, index)
     const leadership = partition.replica.appendError(this.request.acks)
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
-    const readOnly = partition.writeRefusal()
+    const readOnly = partition.extension.writeRefusal()
     if (readOnly !== null) return refused(index, readOnly.error, readOnly.message)
     const { settings, clock, decompressedBatchBytes } = this.deps
     const rules = produceRulesOf(settings.of(name), this.context.apiVersion, clock.wall(), decompressedBatchBytes)

@@ -8,6 +8,7 @@ import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { BatchRefused } from '../../../protocol/records/leader-checks.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { possibleCopies, type ProduceContext } from './stored-copies.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 /** A connection's last batch for a partition. */
 interface LastBatch {
@@ -105,7 +106,7 @@ function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBa
   if (baseSequence === 0 && (entry === undefined || collides || producerEpoch > entry.epoch)) return true
   if (entry !== undefined) return continues(header, entry)
   // After a promotion, an earlier batch can still be on its way to the source. After a failover, a gap is the lost tail.
-  return partition.mirror?.wasPromoted !== true || continues(header, partition.log.producerEntry(copiedIdOf(producerId)))
+  return mirrorStateOf(partition)?.wasPromoted !== true || continues(header, partition.log.producerEntry(copiedIdOf(producerId)))
 }
 
 function followsDeferred({ baseSequence }: BatchHeader, last: LastBatch | undefined): boolean {

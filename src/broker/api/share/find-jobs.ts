@@ -10,6 +10,7 @@ import type { ShareProgress } from '../../share/unfinished/share-progress.ts'
 import type { TimerIndex } from '../../share/unfinished/timer-index.ts'
 import type { TimerPosition, TimerProgress } from '../../share/unfinished/timer-progress.ts'
 import type { ShareRequestDeps } from './share-request.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 export interface FindJobsDeps extends ShareRequestDeps {
   readonly counts: ShareCounts
@@ -48,7 +49,7 @@ export async function findQueueJobs(
   const released = progress.released.filter((it) => it.firstOffset >= loadedEnd)
   const fresh = complement([...complement(progress.unfinished, 0, end), ...progress.archiving, ...released], loadedEnd, end)
   const since = Math.max(0, Math.floor(clock.wall() - deliveryDelayMs))
-  const young = deliveryDelayMs > 0 ? await offsetForTimestamp(hosted, since, clock.mono() + remoteReadMsMax) : null
+  const young = deliveryDelayMs > 0 ? await offsetForTimestamp(tiersOf(hosted), since, clock.mono() + remoteReadMsMax) : null
   const delayedFrom = young?.offset ?? end
   const others =
     state === 'waiting' ? [...released, ...clipped(fresh, from, delayedFrom)] : state === 'delayed' ? clipped(fresh, delayedFrom, end) : []

@@ -17,6 +17,7 @@ import type { Delivery, HostedSharePartition } from '../../share/hosted-share-pa
 import { consumerBytesMax, readFailureCode } from '../fetch/fetch-read.ts'
 import { failure, readablePartition, type ShareRequestDeps } from './share-request.ts'
 import { memoryWaitMsMax, ReadPermit } from '../fetch/read-permit.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 export interface FetchedShare extends TopicPartitionId {
   readonly error: StateResult | null
@@ -159,7 +160,7 @@ export class ShareFetchOperation implements Sleeper {
     if (target.error !== null || share?.isDiscarded === false) return
     share?.unwatch(this.onTouched)
     const hosted = readablePartition(this.deps, this.context, entry)
-    if (typeof hosted !== 'number' && isRestoring(hosted.mirror)) return
+    if (typeof hosted !== 'number' && isRestoring(mirrorStateOf(hosted))) return
     target.error = typeof hosted === 'number' ? failure(hosted) : (share?.loadError ?? null)
     target.share =
       typeof hosted === 'number' || target.error !== null ? null : this.deps.shares.load(this.session.groupId, hosted, entry.isNew)

@@ -1,7 +1,7 @@
 import { type Millis, NO_NODE } from '../../../base/units.ts'
 import type { ConnectionContext } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { arrivalWindowMs } from '../../replicas/recent-switch.ts'
+import { arrivalWindowMs } from '../../replicas/features/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { librdkafkaVersion } from './librdkafka-version.ts'
 

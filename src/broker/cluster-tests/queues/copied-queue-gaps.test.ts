@@ -13,6 +13,7 @@ import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { MirrorPartition } from '../../mirroring/fetch/mirror-partition.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 const syncMs = 5_000
 const properties = Object.fromEntries(
@@ -43,7 +44,7 @@ test('a retried job survives a failover if the gap of its dead letter reaches th
   // A pause would also stop the copy of the progress.
   const stalled = new Set<string>()
   t.mock.getter(MirrorPartition.prototype, 'isActive', function (this: MirrorPartition) {
-    return !stalled.has(this.hosted.topic) && this.hosted.isLeader && this.hosted.mirror?.state === 'mirroring'
+    return !stalled.has(this.hosted.topic) && this.hosted.isLeader && mirrorStateOf(this.hosted)?.state === 'mirroring'
   })
   await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1, jobDelays: false }))
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['.*'] }))

@@ -7,6 +7,7 @@ import type { MirrorContext } from '../context.ts'
 import { type TopicUpdate, updateOf } from '../sync/link-topics.ts'
 import type { Gap, MirrorPartition } from './mirror-partition.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 const repeatMs: Millis = 250
 const logIntervalMs: Millis = 60_000
@@ -83,7 +84,8 @@ export class ControllerReporter {
 
 /** A request has one update per topic, so the most urgent kind goes first. */
 function nextUpdate(name: string, partitions: readonly MirrorPartition[]): TopicUpdate | null {
-  const mirror = partitions[0]?.hosted.mirror ?? null
+  const [first] = partitions
+  const mirror = first === undefined ? null : mirrorStateOf(first.hosted)
   if (mirror === null) return null
   const epochs = partitions.map(({ hosted }) => ({ partition: hosted.partition, leaderEpoch: hosted.replica.leaderEpoch }))
   const [failure] = partitions.flatMap((it) => it.failure ?? [])

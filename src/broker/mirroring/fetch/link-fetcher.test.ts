@@ -39,10 +39,10 @@ async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
     isLeader: true,
     directory: { isFull: false },
     log,
-    mirror,
+    extension: { mirrorReplica: { mirror } },
     replica,
-    appendMirrored: (records: Buffer) => log.appendAsFollower(records, replica.leaderEpoch),
-    startMirrorAt: (offset: number) => log.truncateFullyAndStartAt(offset),
+    appendUnchangedAsLeader: (records: Buffer) => log.appendAsFollower(records, replica.leaderEpoch),
+    startEmptyLogAt: (offset: number) => log.truncateFullyAndStartAt(offset),
   }
   const partition = new MirrorPartition(hosted as unknown as HostedPartition, mirror, world.clock, (_, error) => assert.fail(error))
   const updates: Update[] = []
@@ -181,9 +181,9 @@ test('without a fetch session, topics with a backlog are served alternately', as
   const served: string[] = []
   for (const topic of ['a', 'b']) {
     const topicId = await createTopic(world, topic, 1, {}, 2)
-    const mirror = { ...hosted.mirror, sourceTopicId: topicId }
+    const mirror = { ...hosted.extension.mirrorReplica.mirror, sourceTopicId: topicId }
     for (const partition of [0, 1]) {
-      const replica = { ...hosted, topic, topicId, partition, mirror } as unknown as HostedPartition
+      const replica = { ...hosted, topic, topicId, partition, extension: { mirrorReplica: { mirror } } } as unknown as HostedPartition
       const copy = new MirrorPartition(replica, mirror, world.clock, (_, error) => assert.fail(error))
       t.mock.method(copy, 'append', () => void served.push(`${topic}-${partition}`))
       partitions.push(copy)
@@ -229,7 +229,10 @@ test('unsafe data fails the topic until its state changes', async () => {
   world.kill(1)
   const takeFailure = () => {
     const { failure } = partition
-    hosted.mirror = { ...hosted.mirror, version: hosted.mirror.version + 1 }
+    hosted.extension.mirrorReplica.mirror = {
+      ...hosted.extension.mirrorReplica.mirror,
+      version: hosted.extension.mirrorReplica.mirror.version + 1,
+    }
     return failure?.problem
   }
   partition.append(oldFormatMessage(1, 0, Buffer.from('old')))
@@ -256,7 +259,11 @@ for (const [name, emptied, ageMs, problem] of [
 ] as const) {
   test(`after a partial truncation, a new leader ${name}`, async () => {
     const { world, log, hosted, partition } = await setUp({ config: { cleanupCompact: true, deleteRetentionMs: 1_000 } })
-    hosted.mirror = { ...hosted.mirror, emptiedAt: world.clock.wall() - ageMs, emptiedPartitions: [emptied] }
+    hosted.extension.mirrorReplica.mirror = {
+      ...hosted.extension.mirrorReplica.mirror,
+      emptiedAt: world.clock.wall() - ageMs,
+      emptiedPartitions: [emptied],
+    }
     log.appendAsFollower(buildTestBatch({ leaderEpoch: 0 }), 0)
     await partition.estimateLag()
     partition.append(buildTestBatch({ baseOffset: 5, leaderEpoch: 0 }))

@@ -21,12 +21,12 @@ async function setUp(count = 2) {
     partition: 0,
     isLeader: true,
     log,
-    mirror,
+    extension: { mirrorReplica: { mirror } },
     replica: { leaderEpoch: 9, highWatermark: count },
-    appendMirrored: (records: Buffer) => log.appendAsFollower(records, 9),
+    appendUnchangedAsLeader: (records: Buffer) => log.appendAsFollower(records, 9),
     moveLogStart: (offset: number) => starts.push(offset),
   }
-  for (let baseOffset = 0; baseOffset < count; baseOffset++) hosted.appendMirrored(buildTestBatch({ baseOffset, leaderEpoch: 2 }))
+  for (let baseOffset = 0; baseOffset < count; baseOffset++) hosted.appendUnchangedAsLeader(buildTestBatch({ baseOffset, leaderEpoch: 2 }))
   const partition = new MirrorPartition(hosted as unknown as HostedPartition, mirror, clock, (_, error) => assert.fail(error))
   partition.followsStart = true
   return { clock, hosted, partition, starts }
@@ -87,10 +87,10 @@ test('a timestamp in the future does not hide the lag', async () => {
 
 test('a truncation, a switch and back, or another source topic invalidates the position', async () => {
   const { hosted, partition } = await setUp()
-  const { mirror } = hosted
+  const { mirror } = hosted.extension.mirrorReplica
   assert.ok(partition.isCurrent)
   for (const change of [{ state: 'truncating' }, { promotionEpoch: 7 }, { sourceTopicId: 'other' }] as const) {
-    hosted.mirror = { ...mirror, ...change }
+    hosted.extension.mirrorReplica.mirror = { ...mirror, ...change }
     assert.equal(partition.isCurrent, false, JSON.stringify(change))
   }
 })

@@ -12,6 +12,8 @@ import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partiti
 import type { LogPosition } from '../../replication/replica-fetcher.ts'
 import { type Problem, SourceError } from '../source-error.ts'
 import { tombstoneWindowMs } from '../tombstone-window.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
+import { appendMirrored, startMirrorAt } from '../mirror-appends.ts'
 
 export type FetchStatus = Pick<
   MirrorReplicaStatus,
@@ -87,18 +89,18 @@ export class MirrorPartition {
 
   /** False once the topic follows another source or is being truncated, which invalidates the position and the lag. */
   get isCurrent(): boolean {
-    const { mirror } = this.hosted
+    const mirror = mirrorStateOf(this.hosted)
     if (mirror?.link !== this.link || mirror.sourceTopicId !== this.sourceTopicId) return false
     return mirror.state === 'stopped' || (mirror.state !== 'truncating' && mirror.promotionEpoch === this.promotionEpoch)
   }
 
   get isActive(): boolean {
-    return this.hosted.isLeader && isFetching(this.hosted.mirror) && this.isCurrent
+    return this.hosted.isLeader && isFetching(mirrorStateOf(this.hosted)) && this.isCurrent
   }
 
   /** A permanent problem that the controller has yet to record. */
   get failure(): Problem | null {
-    return this.failed?.version === this.hosted.mirror?.version ? this.failed : null
+    return this.failed?.version === mirrorStateOf(this.hosted)?.version ? this.failed : null
   }
 
   get needsEpoch(): boolean {
@@ -147,7 +149,8 @@ export class MirrorPartition {
   }
 
   private get checkpoint(): Timestamp {
-    const { mirror, partition } = this.hosted
+    const { partition } = this.hosted
+    const mirror = mirrorStateOf(this.hosted)
     if (mirror === null) return -1
     return mirror.emptiedAt > mirror.intactAt && mirror.emptiedPartitions.includes(partition) ? mirror.emptiedAt : mirror.intactAt
   }
@@ -227,7 +230,7 @@ export class MirrorPartition {
           'missed-tombstones',
           'the mirror is behind by more than delete.retention.ms, and the source has compacted records that were not copied',
         )
-      const outcome = this.hosted.appendMirrored(records)
+      const outcome = appendMirrored(this.hosted, records)
       if (outcome.kind === 'refused') return this.onRefused(outcome)
       if (outcome.batches > 0) this.onAppended(outcome)
       if (outcome.skippedBatches > 0) this.sourceEpoch = readBatchHeader(records, outcome.bytes).leaderEpoch
@@ -245,10 +248,10 @@ export class MirrorPartition {
         'gap-in-transaction',
         `the source deleted offsets ${from} to ${to - 1}, which may hold the outcome of an open transaction`,
       )
-    const hasStarted = this.hosted.mirror?.hasStarted === true || this.source.highWatermark >= 0
+    const hasStarted = mirrorStateOf(this.hosted)?.hasStarted === true || this.source.highWatermark >= 0
     try {
-      if (from === 0 && !hasStarted) this.hosted.startMirrorAt(to)
-      else if (from === 0 && this.skipped?.from === 0) this.hosted.startMirrorAt(Math.min(to, this.skipped.to))
+      if (from === 0 && !hasStarted) startMirrorAt(this.hosted, to)
+      else if (from === 0 && this.skipped?.from === 0) startMirrorAt(this.hosted, Math.min(to, this.skipped.to))
       else this.unrecordedGap = { from, to }
     } catch (error) {
       this.rethrow(error)
@@ -269,7 +272,7 @@ export class MirrorPartition {
   }
 
   private fail(problem: MirrorProblem, reason: string): void {
-    this.failed = { problem, detail: `${this.hosted.name}: ${reason}.`, version: this.hosted.mirror?.version }
+    this.failed = { problem, detail: `${this.hosted.name}: ${reason}.`, version: mirrorStateOf(this.hosted)?.version }
   }
 
   private onAppended({ bytes, lastOffset, maxTimestamp }: FollowerAppended): void {
@@ -316,7 +319,7 @@ export class MirrorPartition {
     if (start <= hosted.log.logStartOffset) return
     try {
       hosted.moveLogStart(Math.min(start, hosted.log.lastStableOffset(hosted.replica.highWatermark)))
-      if (this.isEmpty) hosted.startMirrorAt(Math.min(start, this.fetchOffset))
+      if (this.isEmpty) startMirrorAt(hosted, Math.min(start, this.fetchOffset))
     } catch (error) {
       this.rethrow(error)
     }
@@ -327,7 +330,8 @@ export class MirrorPartition {
    * mirror has the only copy. The source's next deletion shows that older records are no longer wanted.
    */
   private mayBeDataLoss(sourceStart: Offset): boolean {
-    const { log, mirror, partition } = this.hosted
+    const { log, partition } = this.hosted
+    const mirror = mirrorStateOf(this.hosted)
     const gap =
       this.skipped?.to === sourceStart ? this.skipped : mirror?.gaps.find((it) => it.partition === partition && it.to === sourceStart)
     return gap !== undefined && gap.from > log.logStartOffset && log.epochForOffset(gap.from - 1) !== this.sourceEpoch

@@ -30,7 +30,6 @@ import { LeaderLookups, type PrefixFinder, type Rebuild } from './leader-lookups
 import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
 import { hasOnlyMissedElections, mayBeCommitted, mayOutliveLeader } from '../lost-records.ts'
-import { followsSource } from '../mirror-rules.ts'
 
 const setAsideRetryMs: Millis = 10_000
 
@@ -633,8 +632,8 @@ function positionOf(partition: HostedPartition): LogPosition {
  * Whether a mirror's follower has an open transaction in a log that the leader has deleted entirely. A failback that empties the leader's
  * log only truncates one with a lower start. That can remove a marker which never arrives again.
  */
-function hasDeletedTransaction({ log, mirror }: HostedPartition, leaderStart: Offset): boolean {
-  if (leaderStart <= log.logStartOffset || leaderStart < log.logEndOffset || !followsSource(mirror)) return false
+function hasDeletedTransaction({ log, extension }: HostedPartition, leaderStart: Offset): boolean {
+  if (leaderStart <= log.logStartOffset || leaderStart < log.logEndOffset || extension.hasOwnEpochs) return false
   return log.describeProducers().some((it) => it.currentTxnStartOffset >= 0)
 }
 

@@ -22,6 +22,7 @@ import { timerBatchBytesMax } from '../../replicas/produce-rules.ts'
 import type { Problem, WrittenPartition } from '../dead-letters/destination.ts'
 import { remoteReadMsMax, SourceRecords } from '../dead-letters/source-records.ts'
 import type { TimerWriter } from './timer-writer.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 export interface JobCopierDeps {
   readonly clock: Clock
@@ -140,7 +141,9 @@ export class JobCopier {
   /** Adds the copies of the first jobs to `batches`, by timer partition. */
   private async read(jobs: readonly JobCopy[], batches: Map<number, Copy[]>): Promise<Problem | null> {
     const { clock, hosted, timers } = this.deps
-    const source = new SourceRecords(clock, (offset) => readBatch(hosted, offset, clock.mono() + remoteReadMsMax), { copiesHeaders: true })
+    const source = new SourceRecords(clock, (offset) => readBatch(tiersOf(hosted), offset, clock.mono() + remoteReadMsMax), {
+      copiesHeaders: true,
+    })
     const slices = new TimeSlices(clock)
     const uncopyable: JobCopy[] = []
     let freeBytes = Math.min(roundBytesMax, timers.batchBytesMax(this.queue)) - batchHeaderBytes

@@ -16,6 +16,7 @@ import { buildDeadLetterBatch, type DeadLetterBatch } from './dead-letter-batch.
 import { DeadLetterProducer, type DeadLetterProducerDeps } from './dead-letter-producer.ts'
 import { type Destination, destinationOf, type Problem, type Target } from './destination.ts'
 import { remoteReadMsMax, SourceRecords } from './source-records.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'clusterClock' | 'settings' | 'wakeQueue'>
 
@@ -291,7 +292,7 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
     const unreadable = (why: string): Problem => ({ kind: 'source', text: `The records cannot be read: ${why}. ${advice}`, mayPass: true })
     if (source?.isLeader !== true) return unreadable('this broker is not their leader')
     try {
-      const records = new SourceRecords(clock, (offset) => readBatch(source, offset, clock.mono() + remoteReadMsMax), target)
+      const records = new SourceRecords(clock, (offset) => readBatch(tiersOf(source), offset, clock.mono() + remoteReadMsMax), target)
       return await buildDeadLetterBatch(jobs, records, options)
     } catch (error) {
       if (error instanceof FatalError || !(error instanceof Error)) throw error

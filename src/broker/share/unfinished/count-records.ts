@@ -12,6 +12,7 @@ import { type CommittedRead, readCommitted } from '../../replicas/committed-read
 import { readForConsumer } from '../../replicas/consumer-read.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { locateBatches } from '../fetched-batches.ts'
+import { tiersOf } from '../../replicas/features/replica-features.ts'
 
 export interface CountOptions {
   readonly clock: Clock
@@ -80,7 +81,7 @@ export async function countRecords(hosted: HostedPartition, ranges: readonly Off
   }
   if (rest.length === 0) return counts
   const young =
-    delayMs > 0 ? await offsetForTimestamp(hosted, Math.max(0, Math.floor(now - delayMs)), clock.mono() + remoteReadMsMax) : null
+    delayMs > 0 ? await offsetForTimestamp(tiersOf(hosted), Math.max(0, Math.floor(now - delayMs)), clock.mono() + remoteReadMsMax) : null
   const delayed = counts.delayed + offsetCount(clipped(rest, Math.max(young?.offset ?? end, delayedFrom), end))
   return { ...counts, records: counts.records + offsetCount(rest), delayed, isExact: false }
 }
@@ -107,7 +108,7 @@ export async function readAt(
   const untilOffset = Math.max(end, hosted.replica.highWatermark)
   const fetch = { offset, maxBytes: readBytes, untilOffset, minOneMessage: true, apiVersion: apis.fetch.versionMax, clock }
   const outcome = isOnlyRemote(hosted.log, offset)
-    ? await readBatch(hosted, offset, clock.mono() + remoteReadMsMax)
+    ? await readBatch(tiersOf(hosted), offset, clock.mono() + remoteReadMsMax)
     : await (options.readCommitted ? readCommitted(hosted, fetch) : readForConsumer(hosted.log, fetch))
   return outcome.kind === 'read' ? outcome : null
 }

@@ -19,6 +19,7 @@ import { retryProgress } from './retry-progress.ts'
 import { bytesForEachOf, knowsEnd, type ShareCounts } from './share-counts.ts'
 import type { ShareStalls, Stall } from './share-stalls.ts'
 import { bytesForEachBacklog, type TimerProgress } from './timer-progress.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'links'>
 
@@ -185,6 +186,6 @@ export class QueueMonitor {
   /** The source of a mirror reports its queues. */
   private isServed(hosted: HostedPartition): boolean {
     const isHosted = this.deps.hosted.peek(hosted.topicId, hosted.partition) === hosted
-    return !this.isStopped && isHosted && knowsEnd(hosted) && hosted.log.failure === null && isWritable(hosted.mirror)
+    return !this.isStopped && isHosted && knowsEnd(hosted) && hosted.log.failure === null && isWritable(mirrorStateOf(hosted))
   }
 }

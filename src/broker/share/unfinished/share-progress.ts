@@ -20,6 +20,7 @@ import { remoteReadMsMax, unfinishedRanges } from './count-records.ts'
 import type { LostOffsets } from './lost-offsets.ts'
 import { deadLetterTopicOfQueue } from '../../metadata/queues.ts'
 import type { ShareStalls } from './share-stalls.ts'
+import { mirrorStateOf, tiersOf } from '../../replicas/features/replica-features.ts'
 
 export interface ShareProgressDeps {
   readonly clock: Clock
@@ -76,8 +77,8 @@ export class ShareProgress {
   }
 
   onPartitionChanged(hosted: HostedPartition): void {
-    if (isFetching(hosted.mirror) && this.deletesFinished(hosted)) this.deps.lost.onQueueMirrored(hosted)
-    const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deletesFinished(hosted)
+    if (isFetching(mirrorStateOf(hosted)) && this.deletesFinished(hosted)) this.deps.lost.onQueueMirrored(hosted)
+    const isQueue = hosted.isLeader && isWritable(mirrorStateOf(hosted)) && this.deletesFinished(hosted)
     if (!isQueue) return void this.queues.delete(hosted)
     this.deps.stalls.observe(hosted)
     const { logStartOffset } = hosted.log
@@ -114,7 +115,7 @@ export class ShareProgress {
     if (hasStarted && queueStart !== undefined) queueStart.offset = Infinity
     const isSettled = !wasLoaded && shares.loaded(groupId, hosted) === undefined && logStartBefore === log.logStartOffset
     // The groups of a mirror topic are copies, which lag behind its log start offset.
-    if (isSettled && hosted.isLeader && isWritable(hosted.mirror)) lost.onStoredState(groupId, hosted, all)
+    if (isSettled && hosted.isLeader && isWritable(mirrorStateOf(hosted))) lost.onStoredState(groupId, hosted, all)
     const { readCommitted } = shares.settingsOf(groupId)
     const end = readCommitted ? log.lastStableOffset(replica.highWatermark) : replica.highWatermark
     const isInRange = Math.max(stored.startOffset, (stored.stateBatches.at(-1)?.lastOffset ?? -1) + 1) <= log.logEndOffset
@@ -147,7 +148,7 @@ export class ShareProgress {
     if (offsetReset.kind === 'earliest') return Math.min(logStartOffset, this.queueStartOf(groupId, hosted)?.offset ?? Infinity)
     if (offsetReset.kind !== 'by-duration') return hosted.replica.highWatermark
     const timestamp = Math.max(0, Math.floor(clock.wall() - offsetReset.durationMs))
-    return (await offsetForTimestamp(hosted, timestamp, clock.mono() + remoteReadMsMax))?.offset ?? hosted.replica.highWatermark
+    return (await offsetForTimestamp(tiersOf(hosted), timestamp, clock.mono() + remoteReadMsMax))?.offset ?? hosted.replica.highWatermark
   }
 
   private async read(key: SharePartitionKey, hosted: HostedPartition): Promise<Stored | null> {

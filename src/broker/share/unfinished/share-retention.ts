@@ -24,6 +24,7 @@ import type { Progress, ShareProgress } from './share-progress.ts'
 import { timerDelayMs } from '../../../protocol/queues/job-timers.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import type { TimerPosition, TimerProgress } from './timer-progress.ts'
+import { mirrorStateOf, tiersOf } from '../../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'retention'>
 
@@ -163,7 +164,7 @@ export class ShareRetention {
   /** A mirror topic follows the log start offset of its source. */
   private isServed(hosted: HostedPartition): boolean {
     const isHosted = this.deps.hosted.peek(hosted.topicId, hosted.partition) === hosted
-    return !this.isStopped && isHosted && hosted.isLeader && hosted.log.failure === null && isWritable(hosted.mirror)
+    return !this.isStopped && isHosted && hosted.isLeader && hosted.log.failure === null && isWritable(mirrorStateOf(hosted))
   }
 
   /** Returns the groups whose records are at risk. */
@@ -248,7 +249,7 @@ export class ShareRetention {
     // This goes by the file's time if a segment has a timestamp in the future, which would stop the search below for ever.
     const bySegment = log.localRetentionOffset(now, { localRetentionMs: retentionMs, localRetentionBytes: -1 })
     const hasExpiredSegment = bySegment > log.localLogStartOffset
-    const young = await offsetForTimestamp(hosted, Math.max(0, Math.floor(now - retentionMs)), clock.mono() + remoteReadMsMax)
+    const young = await offsetForTimestamp(tiersOf(hosted), Math.max(0, Math.floor(now - retentionMs)), clock.mono() + remoteReadMsMax)
     return Math.min(end, Math.max(young?.offset ?? end, hasExpiredSegment ? bySegment : 0))
   }
 

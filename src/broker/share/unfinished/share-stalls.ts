@@ -4,6 +4,7 @@ import { isWritable } from '../../../metadata/mirrors.ts'
 import type { StallReason } from '../../../protocol/share-status-fields.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 export interface Stall {
   readonly reason: StallReason
@@ -45,7 +46,7 @@ export class ShareStalls {
     const open = hosted.log.oldestTransaction()
     const isOld = (this.oldestTransactions.get(hosted)?.since ?? Infinity) <= before
     // A mirror's transactions stay open while it is paused.
-    if (open !== undefined && isOld && isWritable(hosted.mirror) && readCommitted)
+    if (open !== undefined && isOld && isWritable(mirrorStateOf(hosted)) && readCommitted)
       stalls.push({ reason: 'open-transaction', producerId: open.producerId })
     return stalls
   }

@@ -18,6 +18,7 @@ import { TimerAges } from '../../../protocol/queues/timer-ages.ts'
 import { withLocalRoute } from '../../channels/local-route.ts'
 import { withDialer } from '../../../network/client/dialer.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
+import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'links' | 'clusterClock'>
 
@@ -82,7 +83,7 @@ export class TimerProgress {
   /** Whether a mover should have taken the first job long ago. Rejects as a read of either tier does. */
   async isOverdue({ groupId, hosted, offset, leaderEpoch }: TimerPosition): Promise<boolean> {
     const { view, ports, clusterClock } = this.context
-    if (!isWritable(hosted.mirror) || isPaused(view.image.configs.of(ResourceType.GROUP, groupId))) return false
+    if (!isWritable(mirrorStateOf(hosted)) || isPaused(view.image.configs.of(ResourceType.GROUP, groupId))) return false
     const ages = this.ages.get(hosted) ?? new TimerAges(hosted.partition)
     this.ages.set(hosted, ages)
     const end = hosted.log.lastStableOffset(hosted.replica.highWatermark)

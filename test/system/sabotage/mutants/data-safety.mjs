@@ -51,7 +51,7 @@ export const dataSafetyMutants = [
     edits: [
       { file: 'broker/lifecycle/metadata-publisher.ts', find: 'if (!this.backup.admitsView()) {', replace: 'if (false) {' },
       {
-        file: 'broker/replicas/hosted-partition.ts',
+        file: 'broker/replicas/features/tiered-replica.ts',
         find: 'this.log.config.isTieringSwitchedOff === true',
         replace: '!this.log.config.remoteStorageEnable',
       },

@@ -56,7 +56,7 @@ export const mirroringMutants = [
     rule: 'M-3',
     edits: [
       { file: 'broker/api/partitions/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' },
-      { file: 'broker/api/partitions/offset-for-leader-epoch.ts', find: '!followsSource(mirror)', replace: 'true' },
+      { file: 'broker/api/partitions/offset-for-leader-epoch.ts', find: 'extension.hasOwnEpochs', replace: 'true' },
     ],
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, faultMsMax: 300 })],
   },

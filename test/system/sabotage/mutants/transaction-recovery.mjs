@@ -242,7 +242,7 @@ export const transactionRecoveryMutants = [
     name: 'a mirror checks its open transactions at its own coordinators',
     history: 'Hypothetical: the transactions of the source count as forgotten',
     rule: 'T-12',
-    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && !followsSource(it.mirror)', replace: '' }],
+    edits: [{ file: 'broker/transactions/forgotten-transactions.ts', find: ' && it.extension.hasOwnEpochs', replace: '' }],
     detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-producers.test.ts' }],
   },
   {

@@ -1,6 +1,6 @@
-import type { NodeId } from '../../base/units.ts'
-import type { NodeFinding } from '../../protocol/health-fields.ts'
-import type { HostedPartition } from './hosted-partition.ts'
+import type { NodeId } from '../../../base/units.ts'
+import type { NodeFinding } from '../../../protocol/health-fields.ts'
+import type { HostedPartition } from '../hosted-partition.ts'
 
 /** Reports the leaders with records that are only in remote storage, although their topic has lost its tiering. */
 export function untieredRecordFindings(brokerId: NodeId, partitions: Iterable<HostedPartition>): readonly NodeFinding[] {

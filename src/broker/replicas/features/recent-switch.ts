@@ -1,9 +1,10 @@
 // After a failover, a running consumer can bring a position that counts lost records. See decision 0142.
-import type { Millis, Offset, Timestamp } from '../../base/units.ts'
-import { resetProducerId } from '../../log/producers/reset-marker.ts'
-import type { ClusterImage } from '../../metadata/image.ts'
-import { linkOf, type MirrorLink, restoreLink, type TopicMirror } from '../../metadata/mirrors.ts'
-import type { HostedPartition } from './hosted-partition.ts'
+import type { Millis, Offset, Timestamp } from '../../../base/units.ts'
+import { resetProducerId } from '../../../log/producers/reset-marker.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { linkOf, type MirrorLink, restoreLink, type TopicMirror } from '../../../metadata/mirrors.ts'
+import type { HostedPartition } from '../hosted-partition.ts'
+import { mirrorStateOf } from './replica-features.ts'
 
 /** For this long after a switch, a consumer's position may come from the other site. */
 export const arrivalWindowMs: Millis = 3_600_000
@@ -21,7 +22,9 @@ export function failoverLinkOf(image: ClusterImage, mirror: TopicMirror | null):
 }
 
 /** The end of the copied records, or null unless the partition was switched to this cluster recently. */
-export function recentSwitchOffset({ mirror, log, replica }: HostedPartition, now: Timestamp): Offset | null {
+export function recentSwitchOffset(hosted: HostedPartition, now: Timestamp): Offset | null {
+  const { log, replica } = hosted
+  const mirror = mirrorStateOf(hosted)
   if (mirror === null || !isSwitchedHere(mirror) || replica.leaderEpoch < mirror.promotionEpoch) return null
   const { endOffset } = log.endOffsetForEpoch(mirror.promotionEpoch - 1)
   if (!firstUsedAt.has(mirror)) firstUsedAt.set(mirror, now)

@@ -1,8 +1,8 @@
 // How a topic's mirror state restricts its replicas.
-import { refused } from '../../log/append-plan.ts'
-import type { Refused } from '../../log/outcomes.ts'
-import { isRestoring, isWritable, type TopicMirror } from '../../metadata/mirrors.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { refused } from '../../../log/append-plan.ts'
+import type { Refused } from '../../../log/outcomes.ts'
+import { isRestoring, isWritable, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 
 /** Whether the log takes only the source's batches. It then has no markers and no leader epochs of this cluster's own. */
 export function followsSource(mirror: TopicMirror | null): boolean {

@@ -2,14 +2,14 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failback, planFailback } from '../../admin/mirrors/failback.ts'
-import { RetryTransactions } from '../../admin/queues/retry-transactions.ts'
-import { mirrorOf, type MirrorOperation } from '../../metadata/mirrors.ts'
-import { apis } from '../../protocol/apis.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
-import type { ClusterWorld } from '../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
+import { failback, planFailback } from '../../../admin/mirrors/failback.ts'
+import { RetryTransactions } from '../../../admin/queues/retry-transactions.ts'
+import { mirrorOf, type MirrorOperation } from '../../../metadata/mirrors.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
+import type { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 const at = { topic: 't', partition: 0 }
 const leaderOf = (world: ClusterWorld): number => world.leaderOf('t', 0)
