@@ -1,9 +1,10 @@
-// Project rules that no linter checks: layers, import cycles, I/O classes, banned globals, matches on messages, links in docs and unused
-// files. Prints each violation with its location, and exits 1 if there is any.
+// Project rules that no linter checks: layers, the replicated core's boundary, import cycles, I/O classes, banned globals, matches on
+// messages, links in docs and unused files. Prints each violation with its location, and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { forbiddenClientImports } from './lib/client-layer.mjs'
+import { boundaryProblems } from './lib/core-boundary.mjs'
 import { importCycles } from './lib/import-cycles.mjs'
 import { missingPlatforms } from './lib/lock-file.mjs'
 import { linksOf, proseOf } from './lib/markdown-links.mjs'
@@ -236,6 +237,9 @@ for (const cycle of importCycles(importsByFile)) {
   if (cycle.length > CYCLE_FILES_MAX)
     report(cycle[0], 0, `import cycle of ${cycle.length} files (limit ${CYCLE_FILES_MAX}): ${cycle.map(sourceName).join(', ')}`)
 }
+
+const namedImports = new Map(Array.from(importsByFile, ([file, imports]) => [sourceName(file), imports.map(sourceName)]))
+for (const { file, problem } of boundaryProblems(namedImports)) report(join(src, file), 0, problem)
 
 for (const chain of forbiddenClientImports(loadedByFile))
   report(join(src, chain.at(-2)), 0, `the client may not load ${chain.at(-1)} (see scripts/lib/client-layer.mjs): ${chain.join(' > ')}`)
