@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { formatStep, formattedFiles, lintedDirectories, lintStep, runSteps, typeStep } from './lib/check-steps.mjs'
+import { complexityStep, formatStep, formattedFiles, lintedDirectories, lintStep, runSteps, typeStep } from './lib/check-steps.mjs'
 import { maybeInstall } from './lib/compile.mjs'
 
 const git = (args, options) => execFileSync('git', args, { encoding: 'utf8', maxBuffer: Infinity, ...options }).trimEnd()
@@ -32,9 +32,9 @@ function typeSteps(name, project, sources) {
   return [typeStep(name, project, '--noEmit', '--incremental', '--tsBuildInfoFile', `${project}/.tsbuildinfo`)]
 }
 
-function fileSteps(step, patterns) {
+function fileSteps(step, patterns, ...options) {
   const files = stagedFiles(patterns, '--diff-filter=d')
-  return files.length === 0 ? [] : [step('--no-error-on-unmatched-pattern', ...files)]
+  return files.length === 0 ? [] : [step(...options, ...files)]
 }
 
 if (git(['ls-files', '--unmerged']) !== '') {
@@ -52,5 +52,10 @@ maybeInstall()
 updateCopy()
 // The console imports types from src/.
 const types = [...typeSteps('types', '.', ['src']), ...typeSteps('console types', 'console', ['src', 'console'])]
-const style = [...fileSteps(formatStep, formattedFiles), ...fileSteps(lintStep, lintedDirectories)]
+const allowsOtherFiles = '--no-error-on-unmatched-pattern'
+const style = [
+  ...fileSteps(formatStep, formattedFiles, allowsOtherFiles),
+  ...fileSteps(lintStep, lintedDirectories, allowsOtherFiles),
+  ...fileSteps(complexityStep, lintedDirectories),
+]
 await Promise.all([runSteps(types, copy), runSteps(style, copy)])

@@ -1,6 +1,6 @@
-// npm run check: types (by compiling), type-aware lint, formatting, generated pages, and the project's own rules (tidy.mjs).
+// npm run check: types (by compiling), type-aware lint, paths of functions, formatting, generated pages, and the project's own rules (tidy.mjs).
 import { join } from 'node:path'
-import { lintedDirectories, lintStep, runSteps, typeStep } from './lib/check-steps.mjs'
+import { complexityStep, lintedDirectories, lintStep, runSteps, typeStep } from './lib/check-steps.mjs'
 import { checkFormatting } from './lib/format-cache.mjs'
 import { root } from './lib/paths.mjs'
 import { prepare } from './prepare.mjs'
@@ -9,6 +9,7 @@ if (!process.argv.includes('--prepared')) prepare()
 
 const others = [
   lintStep(...lintedDirectories),
+  complexityStep(),
   typeStep('console types', 'console'),
   typeStep('example types', 'examples/typescript', '--noEmit'),
   ['reference pages', join(root, 'scripts', 'reference.mjs'), '--check'],

@@ -36,10 +36,14 @@ export const formattedFiles = [
 ]
 export const lintedDirectories = ['src', 'console', 'scripts', 'test', 'bench', 'examples']
 
+export const linter = bin('oxlint')
+
 /** @returns {Step} */
 export const formatStep = (...args) => ['formatting', bin('prettier'), '--check', '--log-level=warn', ...args]
 /** @returns {Step} */
-export const lintStep = (...args) => ['lint', bin('oxlint'), '--type-aware', '--deny-warnings', ...args]
+export const lintStep = (...args) => ['lint', linter, '--type-aware', '--deny-warnings', ...args]
+/** @returns {Step} */
+export const complexityStep = (...files) => ['paths of functions', join(root, 'scripts', 'complexity.mjs'), ...files]
 /** @returns {Step} */
 export const typeStep = (name, project, ...args) => [name, bin('typescript', 'tsc'), '-p', project, ...args]
 

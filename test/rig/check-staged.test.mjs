@@ -1,5 +1,5 @@
 // @tier integration
-// @seconds 15
+// @seconds 20
 // Installs the hook of CONTRIBUTING.md in a small repository, and commits there.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -54,6 +54,23 @@ test('the deletion of an imported file is refused', () => {
 test('lint and formatting errors are refused', () => {
   write('src/with space.ts', 'export const loose: any  = 1')
   assert.match(sh('git add . && git commit -m change', 1), /FAIL formatting[^]*no-explicit-any[^]*FAIL lint/)
+})
+
+test('a function with over 20 paths is refused, unless it is listed and has not grown, or is exempt with a reason', () => {
+  const withPaths = (count) => `export function f(a: number) {\n${'  if (a++ > 9) return 1\n'.repeat(count - 1)}  return 0\n}`
+  const commit = (text, status) => {
+    write('src/f.ts', text)
+    return sh('git add . && git commit -m change', status)
+  }
+  commit(withPaths(20), 0)
+  assert.match(commit(withPaths(21), 1), /src\/f\.ts:1: f has 21 paths, and may have 20[^]*FAIL paths/)
+  write('scripts/complex-functions.json', JSON.stringify({ 'src/f.ts': { f: [21] } }))
+  commit(withPaths(21), 0)
+  assert.match(commit(withPaths(22), 1), /f has 22 paths, and may have 21/)
+  const rule = 'complexity'
+  const exemption = `// oxlint-disable-next-line ${rule}`
+  assert.match(commit(`${exemption}\n${withPaths(22)}`, 1), /src\/f\.ts:1: exempt one function, with its reason/)
+  commit(`${exemption} -- a flat table\n${withPaths(22)}`, 0)
 })
 
 test('conflict markers are refused', () => {

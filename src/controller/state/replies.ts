@@ -19,6 +19,7 @@ export function notController(command: ControllerCommand): ControllerReply {
 }
 
 /** Fails a whole request. APIs without a top-level error code get the error on each item. */
+// oxlint-disable-next-line complexity -- a flat table with one row for each API
 export function failedReply(command: ApiCommand, error: ErrorName, message: string): ApiReply {
   const outcome = refused(error, message)
   const code = { errorCode: ErrorCode[error] }
