@@ -1,7 +1,8 @@
 // `odradek node install`. All checks come before the first write. The manifest is written after the format, so an installed manifest
-// proves that the node had data, and an interrupted installation can be repeated.
+// proves that the node had data, and an interrupted installation can be repeated. `install-decision.ts` decides what it may do.
 import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { assert, unreachable } from '../../base/assert.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -19,6 +20,7 @@ import { advertisedNameProblems } from './advertised-names.ts'
 import { jsonText, type Manifest, readManifest } from './description.ts'
 import { type Owner, replaceFile, textIn } from './files.ts'
 import { configDirectory, configName, initialName, manifestName, tlsFileNames } from './host-folder.ts'
+import { classifyHost, type Disk, type DiskObstacle, formatObstacle, type HostFacts, updateObstacle } from './install-decision.ts'
 import { appliedName, compareSettings, differenceLines } from './installed-settings.ts'
 import { escapeValue, settingsOf, valuesAfter, withSettings } from './merge-settings.ts'
 import { unitTemplate } from './program-files.ts'
@@ -51,23 +53,52 @@ export interface InstallFlags {
   readonly force?: boolean
 }
 
+/** The configuration files to replace, and the report of the differences. */
+interface SettingsUpdate {
+  readonly files: Readonly<Record<string, string>>
+  readonly lines: readonly string[]
+}
+
+type Change =
+  /** Writes the configuration, and formats the directories. */
+  | { readonly kind: 'format'; readonly configText: string }
+  /** Also replaces the TLS files. */
+  | ({ readonly kind: 'update' } & SettingsUpdate)
+  /** A newer folder was installed. The other nodes may no longer trust this folder's certificate. */
+  | { readonly kind: 'none' }
+
 interface Plan {
   readonly folder: string
   readonly manifest: Manifest
   /** The directory of the installed configuration. */
   readonly target: string
   readonly config: ServerConfig
-  /** Null if this node is already installed, and keeps its configuration. */
-  readonly configText: string | null
-  /** A newer folder was installed. The other nodes may no longer trust this folder's certificate. */
-  readonly isStale: boolean
-  /** For an installed node: the configuration files to replace, and the report of the differences. */
-  readonly update?: { readonly files: Readonly<Record<string, string>>; readonly lines: readonly string[] }
+  readonly change: Change
+}
+
+/** A host's folder, and the place where it is installed. */
+interface Installation {
+  readonly folder: string
+  readonly manifest: Manifest
+  readonly prefix: string
+  readonly target: string
+  /** The installed configuration, which may not exist. */
+  readonly file: string
+  /** The folder's configuration. It is `file` for a folder that has only keys. */
+  readonly source: string
+  readonly text: string
+}
+
+interface Service {
+  readonly user: string | null
+  readonly program: readonly string[]
+  readonly usesSystemd: boolean
 }
 
 type Print = (line: string) => void
 
 const silentLog = { write: () => {} }
+const wrongDiskRemedy = 'Check which disk is mounted there.'
 const directoryKeys = ['log.dirs', 'metadata.log.dir']
 
 /** Returns the configuration file if the caller must run the node. Reports an error with the exit status. */
@@ -91,21 +122,15 @@ export async function install(
   print: Print,
   checkHost?: typeof wrongHostWarning,
 ): Promise<string | null> {
-  const user = flags.user ?? (flags.prefix === undefined ? 'odradek' : null)
-  if (user !== null && process.getuid?.() !== 0)
-    throw usageProblem('Run this command as root, or pass --prefix DIR without --user to install as the current user.')
+  const service = serviceOf(flags, mainPath)
   const plan = await planOf(resolve(folder), flags.prefix === undefined ? '' : resolve(flags.prefix), flags)
-  const directories = directoriesOf(plan.config)
-  const program = flags.program === undefined ? [process.execPath, mainPath] : [resolve(flags.program)]
-  const usesSystemd = flags.prefix === undefined && flags.foreground !== true && hasSystemd()
-  if (usesSystemd) checkVisibleToService([...program, ...directories])
-  else if (flags.restart === true) throw usageProblem('--restart needs systemd. Install without it, and restart the node yourself.')
-  if (plan.configText !== null) for (const directory of directories) checkOwnable(directory, user)
-  if (plan.configText !== null) checkMounted(systemPorts(silentLog).disk, plan.config)
+  checkService(service, plan, flags)
   if (flags.check === true) return null
 
-  const warning = plan.configText === null ? null : ((await checkHost?.(plan.configText)) ?? null)
+  const warning = plan.change.kind === 'format' ? ((await checkHost?.(plan.change.configText)) ?? null) : null
+  const directories = directoriesOf(plan.config)
   if (warning !== null) print(`${warning} ${wrongFolderRemedy(plan.target, directories)}`)
+  const { user, program } = service
   const owner = user === null ? null : ensureUser(user, plan.config.metadataLogDir)
   writeFiles(plan, owner, print)
   const file = join(plan.target, configName)
@@ -114,17 +139,38 @@ export async function install(
     process.umask(0o077)
     return file
   }
-  if (usesSystemd && user !== null && owner !== null) {
+  if (service.usesSystemd && user !== null && owner !== null) {
     const hasOptionalDisks = plan.config.serverBrokers.isPerDirectory
     replaceFile(unitFile, unitText(unitTemplate(mainPath), { user, gid: owner.gid, program, directories, hasOptionalDisks }), 0o644)
     startService(flags, print)
-  } else if (plan.configText !== null) {
-    const command = [...(user === null ? [] : ['runuser', '-u', user, '--']), ...program, 'server', file]
-    print(
-      `The node is not started${flags.prefix === undefined ? ', because this host has no systemd' : ''}. Run: ${command.map(shellQuoted).join(' ')}`,
-    )
+  } else if (plan.change.kind === 'format') {
+    print(startAdvice(service, file, flags))
   }
   return null
+}
+
+function serviceOf(flags: InstallFlags, mainPath: string): Service {
+  const user = flags.user ?? (flags.prefix === undefined ? 'odradek' : null)
+  if (user !== null && process.getuid?.() !== 0)
+    throw usageProblem('Run this command as root, or pass --prefix DIR without --user to install as the current user.')
+  const program = flags.program === undefined ? [process.execPath, mainPath] : [resolve(flags.program)]
+  return { user, program, usesSystemd: flags.prefix === undefined && flags.foreground !== true && hasSystemd() }
+}
+
+/** Checks that the service could run the node and own its directories. */
+function checkService({ user, program, usesSystemd }: Service, { config, change }: Plan, flags: InstallFlags): void {
+  const directories = directoriesOf(config)
+  if (usesSystemd) checkVisibleToService([...program, ...directories])
+  else if (flags.restart === true) throw usageProblem('--restart needs systemd. Install without it, and restart the node yourself.')
+  if (change.kind !== 'format') return
+  for (const directory of directories) checkOwnable(directory, user)
+  checkMounted(systemPorts(silentLog).disk, config)
+}
+
+function startAdvice({ user, program }: Service, file: string, flags: InstallFlags): string {
+  const command = [...(user === null ? [] : ['runuser', '-u', user, '--']), ...program, 'server', file]
+  const cause = flags.prefix === undefined ? ', because this host has no systemd' : ''
+  return `The node is not started${cause}. Run: ${command.map(shellQuoted).join(' ')}`
 }
 
 function startService({ start, restart }: InstallFlags, print: Print): void {
@@ -148,63 +194,79 @@ async function planOf(folder: string, prefix: string, flags: InstallFlags): Prom
   const source = hasOnlyKeys ? file : join(folder, configName)
   const text = decodeText(source, readUserFile(source, 'the configuration'))
   await checkFolder(folder, source, text)
-  const remedy = (): string => wrongFolderRemedy(target, existsSync(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : [])
-  if (installed !== null && installed.clusterId !== manifest.clusterId)
-    throw refusal(`${target} belongs to cluster ${installed.clusterId}, but this folder is for cluster ${manifest.clusterId}. ${remedy()}`)
+  const installation = { folder, manifest, prefix, target, file, source, text }
   const problem =
-    installed === null
-      ? null
-      : replacementProblem({ manifest, trusted: textIn(folder, 'ca.pem') }, { manifest: installed, trusted: textIn(target, 'ca.pem') })
-  const isStale = problem !== null
-  const moved = movedProperties(text, prefix)
-  const configText = withValues(text, moved)
-  if (installed?.directoryId === manifest.directoryId) {
-    if (problem?.kind === 'diverged' && flags.force !== true)
-      throw refusal(`${problem.message} If this folder is the current one, pass --force.`)
-    const keepsFiles = isStale && flags.force !== true
-    const initial = textIn(folder, initialName)
-    const applied = textIn(target, appliedName) ?? (initial === null ? null : withValues(initial, movedProperties(initial, prefix)))
-    const update: Plan['update'] = hasOnlyKeys
-      ? { files: {}, lines: [] }
-      : settingsUpdate(file, applied, configText, flags.updateSettings === true && !keepsFiles)
-    const updated = update.files[configName]
-    const config = updated === undefined ? loadServerConfig(file, [], silentLog) : loadUpdatedConfig(file, updated, manifest)
-    if (identityIn(config.metadataLogDir, manifest) === null)
-      throw refusal(
-        `Node ${manifest.nodeId} was installed here, but ${config.metadataLogDir} is empty. Mount its disk. ` +
-          `If the data is lost, get a new folder with "odradek node join HOST --replace ${manifest.nodeId}".`,
-      )
-    return { folder, manifest, target, config, configText: null, isStale: keepsFiles, update }
+    installed?.clusterId === manifest.clusterId
+      ? replacementProblem({ manifest, trusted: textIn(folder, 'ca.pem') }, { manifest: installed, trusted: textIn(target, 'ca.pem') })
+      : null
+  const facts: HostFacts = {
+    folder: manifest,
+    isInitialVoter: manifest.initialControllers !== null,
+    installed,
+    revision: problem?.kind ?? 'current',
+    isForced: flags.force === true,
   }
-
-  const config = loadServerConfig(
-    source,
-    moved.map(({ name, value }) => `${name}=${value}`),
-    silentLog,
-  )
-  if (config.nodeId !== manifest.nodeId) throw refusal(`${source} must have node.id=${manifest.nodeId}.`)
-  if (installed === null && existsSync(file) && readFileSync(file, 'utf8') !== configText)
-    throw refusal(`${file} exists, and was not installed from a folder. Move it away if no node uses it.`)
-  const earlier = installed === null || !existsSync(file) ? [] : [loadServerConfig(file, [], silentLog)]
-  for (const { metadataLogDir } of [config, ...earlier]) {
-    const directoryId = identityIn(metadataLogDir, manifest, wrongFolderRemedy(target, directoriesOf(earlier[0] ?? config)))
-    if (directoryId !== null && directoryId !== manifest.directoryId)
-      throw refusal(
-        `${metadataLogDir} has the data of another installation of node ${manifest.nodeId}. Use the folder of that installation, ` +
-          'or stop the node and move the data away to replace it.',
-      )
+  const situation = classifyHost(facts)
+  switch (situation) {
+    case 'other-cluster': {
+      const remedy = wrongFolderRemedy(target, installedDirectories(file))
+      throw refusal(`${target} belongs to cluster ${installed?.clusterId}, but this folder is for cluster ${manifest.clusterId}. ${remedy}`)
+    }
+    case 'diverged':
+      throw refusal(`${problem?.message} If this folder is the current one, pass --force.`)
+    case 'outdated-folder':
+      return { ...planUpdate(installation, false), change: { kind: 'none' } }
+    case 'update':
+      return planUpdate(installation, flags.updateSettings === true)
+    case 'not-installed':
+      return planFormat(installation, facts)
+    default:
+      return unreachable(situation)
   }
-  for (const directory of directoriesOf(config)) identityIn(directory, manifest)
-  // A format would give an empty disk the directory id of a voter that has already voted, on this host or on another.
-  if (installed !== null && (isStale || manifest.initialControllers !== null))
-    throw refusal(
-      `Node ${installed.nodeId} was installed here from another folder, and this folder of node ${manifest.nodeId} does not replace it. ` +
-        `Use the right folder, or get a new one with "odradek node join". ${remedy()}`,
-    )
-  return { folder, manifest, target, config, configText, isStale }
 }
 
-function settingsUpdate(file: string, applied: string | null, wanted: string, isConfirmed: boolean): NonNullable<Plan['update']> {
+function planUpdate({ folder, manifest, prefix, target, file, source, text }: Installation, updatesSettings: boolean): Plan {
+  const moved = (it: string): string => withValues(it, movedProperties(it, prefix))
+  const initial = textIn(folder, initialName)
+  const applied = textIn(target, appliedName) ?? (initial === null ? null : moved(initial))
+  const update: SettingsUpdate = source === file ? { files: {}, lines: [] } : settingsUpdate(file, applied, moved(text), updatesSettings)
+  const updated = update.files[configName]
+  const config = updated === undefined ? loadServerConfig(file, [], silentLog) : loadUpdatedConfig(file, updated, manifest)
+  const obstacle = updateObstacle(manifest, [diskAt(config.metadataLogDir, true)])
+  if (obstacle !== null) throw refusal(diskProblem(obstacle, manifest, wrongDiskRemedy))
+  return { folder, manifest, target, config, change: { kind: 'update', ...update } }
+}
+
+function planFormat({ folder, manifest, prefix, target, file, source, text }: Installation, facts: HostFacts): Plan {
+  const moved = movedProperties(text, prefix)
+  const configText = withValues(text, moved)
+  const overrides = moved.map(({ name, value }) => `${name}=${value}`)
+  const config = loadServerConfig(source, overrides, silentLog)
+  if (config.nodeId !== manifest.nodeId) throw refusal(`${source} must have node.id=${manifest.nodeId}.`)
+  if (facts.installed === null && existsSync(file) && readFileSync(file, 'utf8') !== configText)
+    throw refusal(`${file} exists, and was not installed from a folder. Move it away if no node uses it.`)
+  // The installed node may keep its data in other directories than the folder's.
+  const earlier = facts.installed === null || !existsSync(file) ? config : loadServerConfig(file, [], silentLog)
+  const metadataDisks = [config, earlier].map((it) => diskAt(it.metadataLogDir, true))
+  const obstacle = formatObstacle(facts, [...metadataDisks, ...directoriesOf(config).map((it) => diskAt(it, false))])
+  if (obstacle === null) {
+    assert(facts.installed?.directoryId !== manifest.directoryId, `node ${manifest.nodeId} would be formatted again`)
+    return { folder, manifest, target, config, change: { kind: 'format', configText } }
+  }
+  if (obstacle.kind === 'no-replacement')
+    throw refusal(
+      `Node ${obstacle.installed.nodeId} was installed here from another folder, and this folder of node ${manifest.nodeId} does not replace it. ` +
+        `Use the right folder, or get a new one with "odradek node join". ${wrongFolderRemedy(target, installedDirectories(file))}`,
+    )
+  const remedy = obstacle.disk.hasMetadata ? wrongFolderRemedy(target, directoriesOf(earlier)) : wrongDiskRemedy
+  throw refusal(diskProblem(obstacle, manifest, remedy))
+}
+
+function installedDirectories(file: string): readonly string[] {
+  return existsSync(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : []
+}
+
+function settingsUpdate(file: string, applied: string | null, wanted: string, isConfirmed: boolean): SettingsUpdate {
   const installed = decodeText(file, readUserFile(file, 'the configuration'))
   const { pending, edits } = compareSettings(applied, installed, wanted)
   const kept = differenceLines('These settings were edited on this host, and stay:', edits)
@@ -228,8 +290,11 @@ function loadUpdatedConfig(file: string, text: string, manifest: Manifest): Serv
   const overrides = [...settingsOf(text)].map(([name, value]) => `${name}=${value}`)
   const config = loadServerConfig(null, overrides, silentLog, [], null, file)
   if (config.nodeId !== manifest.nodeId) throw refusal(`${configName} must have node.id=${manifest.nodeId}.`)
-  const unformatted = directoriesOf(config).find((it) => identityIn(it, manifest) === null)
-  if (unformatted !== undefined) throw refusal(`The new settings use ${unformatted}, which is not formatted. Mount or format it first.`)
+  const disks = directoriesOf(config).map((it) => diskAt(it, it === config.metadataLogDir))
+  const obstacle = updateObstacle(manifest, disks)
+  if (obstacle?.kind === 'data-missing')
+    throw refusal(`The new settings use ${obstacle.disk.path}, which is not formatted. Mount or format it first.`)
+  if (obstacle !== null) throw refusal(diskProblem(obstacle, manifest, wrongDiskRemedy))
   return config
 }
 
@@ -241,14 +306,31 @@ function refusal(problem: string): StartProblem {
   return new StartProblem(exitCodes.directory, `${problem} The node was not changed.`)
 }
 
-/** The directory's id, or null if it is not formatted. @throws StartProblem if it belongs to another node */
-function identityIn(directory: string, { clusterId, nodeId }: Manifest, remedy = 'Check which disk is mounted there.'): string | null {
-  const identity = readIdentity(systemPorts(silentLog).disk, directory)
-  if (identity === null) return null
-  if (identity.clusterId === clusterId && identity.nodeId === nodeId) return identity.directoryId ?? ''
-  throw refusal(
-    `${directory} belongs to node ${identity.nodeId} of cluster ${identity.clusterId}, but this folder is for node ${nodeId} of cluster ${clusterId}. ${remedy}`,
-  )
+function diskAt(path: string, hasMetadata: boolean): Disk {
+  return { path, hasMetadata, identity: readIdentity(systemPorts(silentLog).disk, path) }
+}
+
+/** `remedy` applies to a disk of another node. */
+function diskProblem(obstacle: DiskObstacle, { clusterId, nodeId }: Manifest, remedy: string): string {
+  const { path } = obstacle.disk
+  switch (obstacle.kind) {
+    case 'data-missing':
+      return (
+        `Node ${nodeId} was installed here, but ${path} is empty. Mount its disk. ` +
+        `If the data is lost, get a new folder with "odradek node join HOST --replace ${nodeId}".`
+      )
+    case 'other-node': {
+      const { owner } = obstacle
+      return `${path} belongs to node ${owner.nodeId} of cluster ${owner.clusterId}, but this folder is for node ${nodeId} of cluster ${clusterId}. ${remedy}`
+    }
+    case 'other-installation':
+      return (
+        `${path} has the data of another installation of node ${nodeId}. Use the folder of that installation, ` +
+        'or stop the node and move the data away to replace it.'
+      )
+    default:
+      return unreachable(obstacle)
+  }
 }
 
 /** A restart would load a damaged certificate, so the folder's stores are checked where they are. */
@@ -289,28 +371,29 @@ function withValues(text: string, properties: ReturnType<typeof movedProperties>
 }
 
 /** Root owns the configuration, and the service's group may read it. */
-function writeFiles({ folder, manifest, target, config, configText, isStale, update }: Plan, owner: Owner | null, print: Print): void {
-  if (isStale) return print(`Node ${manifest.nodeId} was installed from a newer folder, and keeps its TLS files, configuration and data.`)
+function writeFiles({ folder, manifest, target, config, change }: Plan, owner: Owner | null, print: Print): void {
+  if (change.kind === 'none')
+    return print(`Node ${manifest.nodeId} was installed from a newer folder, and keeps its TLS files, configuration and data.`)
   const readers = owner === null ? null : { uid: 0, gid: owner.gid }
   const write = (name: string, content: string | Buffer): void =>
     replaceFile(join(target, name), content, owner === null ? 0o600 : 0o640, readers)
   const writeManifest = (): void => write(manifestName, jsonText({ ...manifest, credentials: [] }))
-  if (configText !== null) createOwned(target, readers, owner === null ? 0o700 : 0o750)
+  if (change.kind === 'format') createOwned(target, readers, owner === null ? 0o700 : 0o750)
   const changed = tlsFileNames.filter(
     (it) =>
       existsSync(join(folder, it)) &&
       !(existsSync(join(target, it)) && readFileSync(join(target, it)).equals(readFileSync(join(folder, it)))),
   )
   for (const name of changed) write(name, readFileSync(join(folder, name)))
-  if (configText === null) {
-    for (const [name, text] of Object.entries(update?.files ?? {})) write(name, text)
+  if (change.kind === 'update') {
+    for (const [name, text] of Object.entries(change.files)) write(name, text)
     writeManifest()
-    const kept = update?.files[configName] === undefined ? 'configuration and data' : 'data'
+    const kept = change.files[configName] === undefined ? 'configuration and data' : 'data'
     const reload = changed.length === 0 ? '' : ` Updated ${changed.join(', ')}; a running node reloads its TLS files.`
-    return print([`Node ${manifest.nodeId} is already installed, and keeps its ${kept}.${reload}`, ...(update?.lines ?? [])].join('\n'))
+    return print([`Node ${manifest.nodeId} is already installed, and keeps its ${kept}.${reload}`, ...change.lines].join('\n'))
   }
-  write(configName, configText)
-  write(appliedName, configText)
+  write(configName, change.configText)
+  write(appliedName, change.configText)
   for (const directory of directoriesOf(config)) createOwned(directory, owner, 0o700)
   format(config, manifest, owner)
   writeManifest()
