@@ -33,4 +33,7 @@ export const testsByFile = {
   // What creating a queue changes
 
   // Whether a host may be changed
+  'src/cli/deploy/apply/host-obstacles.ts': ['src/cli/deploy/apply/host-obstacles.test.ts'],
+  'src/cli/deploy/dynamic-settings.ts': ['src/cli/deploy/dynamic-settings.test.ts'],
+  'src/cli/deploy/install-decision.ts': ['src/cli/deploy/install-decision.test.ts'],
 }

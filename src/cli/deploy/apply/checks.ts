@@ -3,23 +3,19 @@ import { partitionList } from '../../../admin/health/evaluate.ts'
 import { ownSupport, type Support } from '../../../admin/release-support.ts'
 import { listenerOverride } from '../../../config/broker-configs.ts'
 import { dataSettingKeys } from '../../../config/data-settings.ts'
-import { advertisedNameProblems } from '../advertised-names.ts'
 import { restoredParts } from '../history.ts'
 import { configName } from '../host-folder.ts'
-import { appliedName } from '../installed-settings.ts'
 import { requestedValues } from '../intent.ts'
 import { diffSettings, settingsOf } from '../merge-settings.ts'
-import { replacementProblem } from '../revisions.ts'
-import { tombstoneName, uninstalledProblem } from '../uninstall/tombstone.ts'
 import { changeSummary } from './display.ts'
 import type { ApplyFlags } from './flags.ts'
 import { checkSettings } from './goal.ts'
+import { checkHost, editRemedy } from './host-checks.ts'
 import type { JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 import { supportOf } from '../hosts/packed-release.ts'
-import { type Findings, holds, isNewer, manifestIn, needsRestart, settingRefusals } from './plan.ts'
-import { brokerRefusals } from './roll.ts'
-import type { Survey, SurveyedStep } from './survey.ts'
+import { type Findings, isNewer } from './plan.ts'
+import type { Survey } from './survey.ts'
 
 interface Check extends Survey, Findings {
   readonly warnings: string[]
@@ -30,10 +26,29 @@ interface Check extends Survey, Findings {
 
 /** @throws StartProblem if a setting is invalid */
 export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: JournalState, cluster: AppliedCluster): Promise<Findings> {
-  const { goal, steps, view } = plan
+  const { goal, steps } = plan
   const check: Check = { ...plan, flags, journal, cluster, refusals: [], warnings: [...plan.warnings] }
-  const { refusals, warnings, reached } = check
+  const { refusals, warnings } = check
   const support = goal.archive !== null && steps.some((it) => it.release !== null) ? await supportOf(goal.archive) : null
+  warnings.push(...settingWarnings(flags, plan, support))
+  for (const step of plan.reached) {
+    const found = checkHost(flags, plan, journal, step)
+    refusals.push(...found.refusals)
+    warnings.push(...found.warnings)
+  }
+  if (flags.allowDowntime !== true && flags.allAtOnce !== true) await checkDowntime(check)
+  checkMembers(check)
+  checkAbsentHosts(check)
+  await checkDynamicSettings(check)
+  if (support !== null && steps.some((it) => it.release !== null && it.action !== 'install')) await checkRelease(check, support)
+  warnings.push(...historyWarnings(flags, plan, journal), ...restartWarnings(flags, plan))
+  if (journal.failure !== null && flags.rollback !== true)
+    warnings.push(`The last change failed, and --rollback undoes it. ${journal.failure}`)
+  return { refusals: [...new Set(refusals)], warnings: [...new Set(warnings)] }
+}
+
+/** `support` is that of a release which the run installs. @throws StartProblem if a setting is invalid */
+function settingWarnings(flags: ApplyFlags, { goal, reached }: Survey, support: Support | null): readonly string[] {
   // A newer release can have a key that this program takes for a typing mistake, and a rollback can restore an old mistake.
   const isChecked = (name: string) => flags.rollback !== true && (ownSupport.keys.includes(name) || support?.keys.includes(name) !== true)
   const changedOn = (host: string, config: string): string[] =>
@@ -41,34 +56,27 @@ export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: Journa
       .filter((it) => it.node.host === host)
       .flatMap(({ state }) => diffSettings(state.files[configName] ?? '', config).map((it) => it.name))
       .filter(isChecked)
-  warnings.push(...checkSettings(flags, goal, changedOn))
-  for (const step of reached) {
-    // A host outside --host can also prove that the directory is outdated.
-    const problem = installationProblem(check, step)
-    if (problem !== null) refusals.push(`${step.node.host}: ${problem}`)
-    else if (steps.includes(step)) checkStep(check, step)
-  }
-  if (flags.allowDowntime !== true && flags.allAtOnce !== true) await checkDowntime(check)
-  checkMembers(check)
-  checkAbsentHosts(check)
-  await checkDynamicSettings(check)
-  if (support !== null && steps.some((it) => it.release !== null && it.action !== 'install')) await checkRelease(check, support)
-  for (const { at, by, parts } of undoneChanges(flags, plan, journal))
-    warnings.push(
+  return checkSettings(flags, goal, changedOn)
+}
+
+function historyWarnings(flags: ApplyFlags, plan: Survey, journal: JournalState): readonly string[] {
+  const warnings = undoneChanges(flags, plan, journal).map(
+    ({ at, by, parts }) =>
       `This undoes the change of ${parts.join(', ')} by ${by} at ${at}. If you did not revert that, ${flags.cluster} is outdated.`,
-    )
+  )
   const last = journal.changes.at(-1)
-  for (const line of plan.undo !== null && last?.isRolledBack === true ? changeSummary(goal, plan.undo) : [])
-    if (last?.summary.includes(line) === true) warnings.push(`This repeats a change that was rolled back (${line}).`)
+  if (plan.undo !== null && last?.isRolledBack === true) {
+    const repeated = changeSummary(plan.goal, plan.undo).filter((line) => last.summary.includes(line))
+    warnings.push(...repeated.map((line) => `This repeats a change that was rolled back (${line}).`))
+  }
   for (const id of journal.drained) warnings.push(`An earlier run left broker ${id} in maintenance. Applying ends that.`)
-  if (flags.allAtOnce === true) warnings.push('The nodes restart together, without a check. Clients may fail until they are back.')
-  else if (view === null && steps.some((it) => it.action === 'restart'))
-    warnings.push(
-      'The cluster is not available, so no running node is safe to stop yet. If it needs this change to work, pass --all-at-once.',
-    )
-  if (journal.failure !== null && flags.rollback !== true)
-    warnings.push(`The last change failed, and --rollback undoes it. ${journal.failure}`)
-  return { refusals: [...new Set(refusals)], warnings: [...new Set(warnings)] }
+  return warnings
+}
+
+function restartWarnings(flags: ApplyFlags, { view, steps }: Survey): readonly string[] {
+  if (flags.allAtOnce === true) return ['The nodes restart together, without a check. Clients may fail until they are back.']
+  if (view !== null || !steps.some((it) => it.action === 'restart')) return []
+  return ['The cluster is not available, so no running node is safe to stop yet. If it needs this change to work, pass --all-at-once.']
 }
 
 /** An outdated copy of the directory looks like a revert in git. */
@@ -79,65 +87,6 @@ export function undoneChanges(flags: ApplyFlags, { goal, undo }: Survey, { chang
     for (const part of parts) named.add(part)
     return parts.length === 0 ? [] : { at, by, parts }
   })
-}
-
-function installationProblem({ goal }: Check, { node, folder, state, tlsFiles }: SurveyedStep): string | null {
-  const { clusterId, version } = goal.stored.description
-  if (tombstoneName(node.directoryId) in state.files) return uninstalledProblem
-  const [ours, theirs] = [manifestIn(folder, node), manifestIn(state.files, node)]
-  if (theirs === null) return null
-  if (theirs.clusterId !== clusterId)
-    return `The host belongs to cluster ${theirs.clusterId}, not to ${clusterId}. If that cluster is not needed, delete it with "odradek uninstall".`
-  // Before version 3, the revision of a folder also covers its settings.
-  if (ours !== null && (version < 3 || Object.keys(tlsFiles).length > 0)) {
-    const problem = replacementProblem(
-      { manifest: ours, trusted: folder['ca.pem'] ?? null },
-      { manifest: theirs, trusted: state.files['ca.pem'] ?? null },
-    )
-    if (problem !== null) return problem.message
-  }
-  return holds(state, node) || node.isJoining === true ? null : `The host has another installation, of node ${theirs.nodeId}.`
-}
-
-function checkStep({ flags, goal, journal, view, refusals, warnings }: Check, step: SurveyedStep): void {
-  const { node, state, action, release, edits, folder, settings } = step
-  const found = brokerRefusals(step, view)
-  if (!state.hasSystemd) found.push("The host has no systemd. Copy the host's folder there, and run its install script.")
-  const doubt = appliedName in state.files || !goal.isCheckout ? '' : ' or in cluster.json; the host has no record of its earlier settings'
-  if (edits.length > 0 && flags.keepEdits !== true && flags.discardEdits !== true)
-    found.push(`${edits.map((it) => it.name).join(', ')} was edited on the host${doubt}. ${editRemedy(flags)}`)
-  // Each command that issues a certificate writes a new revision, so a difference within one revision was made by hand.
-  if (
-    action !== 'install' &&
-    flags.discardEdits !== true &&
-    manifestIn(folder, node)?.writtenAt === manifestIn(state.files, node)?.writtenAt
-  )
-    for (const name of Object.keys(step.tlsFiles).filter((it) => it in state.files))
-      found.push(
-        `${name} was edited on the host or in its folder. Copy the host's file into the folder, or overwrite it with --discard-edits.`,
-      )
-  if (action !== 'none') found.push(...advertisedNameProblems(step.config, (name) => folder[name] ?? state.files[name] ?? null))
-  // The first voters wait for each other, so each of them has voted in a cluster that has worked.
-  if (!holds(state, node) && node.isJoining !== true && (view !== null || node.id in journal.members || !node.isInitialVoter))
-    found.push(
-      `Node ${node.id} is no longer installed. If its disk is lost, run "odradek node join ${node.host} --replace ${node.id} --no-wait".`,
-    )
-  if (action !== 'install' && release !== null && state.release !== null && !isNewer(release, state.release)) {
-    const isRecorded = journal.intent === null || journal.intent.release?.digest === release.digest
-    const isChosen = isRecorded ? journal.isUnfinished : goal.stored.intent.release !== null
-    if (!isChosen && flags.archive === undefined && flags.rollback !== true)
-      found.push(
-        `The host was switched to ${state.release.name}, and the release in ${flags.cluster} is not newer. Choose one with --archive.`,
-      )
-  }
-  refusals.push(...found.map((it) => `${node.host}: ${it}`), ...settingRefusals(step, flags.allAtOnce === true))
-  const reportIgnored = (path: string, part: string, defeatsChange: boolean) =>
-    (defeatsChange ? refusals : warnings).push(
-      `${node.host}: ExecStart in ${state.startCommand?.file} does not name ${path}, so the node may ignore the cluster's ${part}. Correct that line, and add --restart.`,
-    )
-  if (state.startCommand?.usesRelease === false && goal.intent.release !== null)
-    reportIgnored('/opt/odradek/current/bin/odradek', 'release', release !== null || state.process?.hasCurrentRelease === false)
-  if (state.startCommand?.usesSettings === false) reportIgnored('/etc/odradek/server.properties', 'settings', settings.some(needsRestart))
 }
 
 /** A new min.insync.replicas takes effect on all brokers before the roll. */
@@ -158,10 +107,6 @@ async function checkDowntime({ cluster, dynamic, steps, view, refusals }: Check)
         `${node.host}: Node ${node.id} is never safe to stop${cause}. ${obstacle.message} To accept that during its restart, pass --allow-downtime.`,
       )
   }
-}
-
-function editRemedy(flags: ApplyFlags): string {
-  return `Pass --keep-edits to copy that into ${flags.cluster}, or --discard-edits.`
 }
 
 /** An outdated list of nodes would start a replaced node, or leave a member out of an upgrade. */
