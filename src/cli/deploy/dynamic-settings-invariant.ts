@@ -13,7 +13,7 @@ export function assertWritesAreIntended(
     for (const { after } of writes.filter((it) => it.name === name)) {
       const hasValue = (file: ConfigLayer): boolean => valueIn(file) === after
       const accepts = ({ intended, installed, isSelected }: HostSettings): boolean =>
-        hasValue(intended) && (isSelected || hasValue(installed?.applied ?? intended))
+        hasValue(intended) && (isSelected || (installed !== null && hasValue(installed.applied)))
       assert(hosts.every(accepts), `${name}=${after} would reach a host that must not get it`)
     }
   }

@@ -122,7 +122,7 @@ test('through seeded histories, brokers get only intended values, and a whole ru
     for (let step = 0; step < 10; step++) {
       change(cluster, prng, step)
       const selected = prng.pick([[0, 1, 2], [0, 1, 2], [0], [0, 1]])
-      const away = prng.pick([-1, -1, prng.pick(selected)])
+      const away = prng.pick([-1, -1, prng.below(3)])
       const plan = checkRun(cluster, {
         selected,
         away,
@@ -166,6 +166,10 @@ test('a trial on one host restarts that host, or waits if the metadata log has a
   assert.deepEqual(planFor(hosts, null), nothing)
   assert.deepEqual(planFor(hosts, '1', ['1']), { ...covered, postponed: [name], written: { [name]: ['1'] } })
   assert.equal(planFor([host('2', '1'), host('2', '2', { isSelected: false })], null).writes.length, 1)
+})
+
+test('a trial is not written if the other hosts are away', () => {
+  assert.deepEqual(planFor([host('2', '1'), host('2', '1', { installed: null, isSelected: false })], null), nothing)
 })
 
 test("an operator's value is an edit only if a file names the setting, and a rollback returns to it", () => {

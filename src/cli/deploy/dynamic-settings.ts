@@ -1,7 +1,7 @@
 // Decides which settings "odradek apply" writes to the metadata log. A value there needs no restart, and also reaches a host that is away.
 //
 // The promise: such a value overrides the file of every broker, so a run writes it only if all hosts are meant to have it, and only if no
-// host outside --host lacks it. A value that an operator has set is changed only with --discard-edits. If the cluster does not respond,
+// host outside --host may lack it. A value that an operator has set is changed only with --discard-edits. If the cluster does not respond,
 // nothing is written.
 //
 // Without its dynamic value, a broker falls back to the file that it started with. A removed setting is therefore written as its default.
@@ -54,7 +54,7 @@ interface Facts {
   readonly isNamed: boolean
   /** This run changes the setting in a file. */
   readonly isChanged: boolean
-  /** A host outside --host lacks the change. */
+  /** A host outside --host lacks the change, or is away and may lack it. */
   readonly isTrial: boolean
   /** A host runs with another value than its intended one, or is away and may do so. */
   readonly isNeeded: boolean
@@ -117,8 +117,9 @@ function factsOf(
   const [wanted = null] = intended.size === 1 ? intended : []
   const reached = hosts.flatMap((it) => (it.installed === null ? [] : { ...it, ...it.installed }))
   const unwritten = reached.filter((it) => valueIn(it.applied) !== valueIn(it.intended))
+  const mayLack = [...unwritten, ...hosts.filter((it) => it.installed === null)]
   const outdatedHost = reached.find((it) => valueIn(it.running) !== valueIn(it.intended)) ?? unwritten[0]
-  const isMissed = hosts.some((host) => host.isSelected && keys.some((it) => host.missedKeys.includes(it)))
+  const isMissed = hosts.some((host) => keys.some((it) => host.missedKeys.includes(it)))
   const files = [...reached.map((it) => it.applied), ...hosts.map((it) => it.intended)]
   return {
     wanted,
@@ -127,7 +128,7 @@ function factsOf(
     applied: reached.map((it) => valueIn(it.applied)),
     isNamed: files.some((file) => keys.some((it) => file.has(it))),
     isChanged: unwritten.length > 0,
-    isTrial: unwritten.some((it) => !it.isSelected),
+    isTrial: mayLack.some((it) => !it.isSelected),
     isNeeded: outdatedHost !== undefined || isMissed,
     outdated: outdatedHost === undefined ? null : valueIn(outdatedHost.running),
     isChangeable: live?.changeableKeys.has(name) === true,
