@@ -31,6 +31,8 @@ export const testsByFile = {
   // Which backups are kept or restored
 
   // What creating a queue changes
+  'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],
+  'src/admin/queues/creation-plan.ts': ['src/admin/queues/creation-plan.test.ts'],
 
   // Whether a host may be changed
   'src/cli/deploy/apply/host-obstacles.ts': ['src/cli/deploy/apply/host-obstacles.test.ts'],

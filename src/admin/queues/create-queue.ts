@@ -1,37 +1,40 @@
-// Creates the dead-letter and timer topics, then the group's settings, and the topic last. Brokers apply metadata in order, so a broker that
-// accepts a job has the settings. Each step is atomic, and a repeated call performs the missing ones.
-import { shellQuoted } from '../../base/shell-quoted.ts'
+// Creates a queue: reads its parts, lets the cluster validate the missing ones, and makes the changes that `creation-plan.ts` decides on.
+import { unreachable } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
-import { isSameRateLimit, parseRateLimit, rateLimitKey, rateLimitText } from '../../config/queue-rate-limit.ts'
-import { deadLetterKeys, deadLetterPrefixOf } from '../../config/dead-letter-configs.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
+import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
+import { rateLimitKey } from '../../config/queue-rate-limit.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
-import { moverGroupOf, timersKey, timersPendingKey } from '../../protocol/queues/job-timers.ts'
-import { deadLetterConfigs, keepFinishedMsDefault, keepsRecords } from '../../protocol/queues/part-configs.ts'
+import { moverGroupOf, timersKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { deadLetterConfigs } from '../../protocol/queues/part-configs.ts'
 import { briefWait } from '../brief-wait.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { counted } from '../counted.ts'
 import { type Feature, listFeatures } from '../features.ts'
 import { findGroup } from '../groups/describe-group.ts'
 import { changeConfigs } from '../propagation.ts'
+import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 import { createTopic, type NewTopic } from '../topic-changes.ts'
 import { describeTopic } from '../topics.ts'
-import { findTopic, groupOptionKeys, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
 import {
-  inheritedJobsWarning,
-  lookUpTimerTopic,
-  newTimerTopic,
-  pendingTimers,
-  supportsPendingTimers,
-  timerObstacle,
-  transactionReplicasKey,
-} from './timer-topic.ts'
-import { targetReplicationFactor } from '../rebalance/reassignments.ts'
+  type CreationFacts,
+  type FoundSettings,
+  type FoundTopic,
+  isQueueGroup,
+  lacksTimers,
+  type PartChange,
+  planCreation,
+  type TimerOutcome,
+} from './creation-plan.ts'
+import { attemptsDefault, chosenConfig, newDeadLetterTopicName, type Setting, settingsOf } from './new-settings.ts'
+import { findTopic, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
+import { checkTimerSupport, inheritedJobsWarning, lookUpTimerTopic, newTimerTopic, transactionReplicasKey } from './timer-topic.ts'
 
 export interface CreatedQueue extends Queue {
   /** Null if single jobs cannot be delayed. The topic may appear only on first use. */
@@ -50,17 +53,11 @@ interface CreationOptions {
   readonly converges?: boolean
 }
 
-interface Setting {
-  readonly name: string
-  readonly value: string
-  /** The user has not chosen the value, so an existing queue may have another one. */
-  readonly isDefault?: boolean
-}
+type ExistingParts = Pick<CreationFacts, 'topic' | 'group' | 'deadLetterTopicName' | 'deadLetterTopic'>
 
-/** The most that default brokers allow. */
-export const attemptsDefault = 10
-/** With the default maximum and the lowest jitter, the nine waits add up to 65 minutes. */
-const backoffMsDefault: Millis = 30_000
+/** The request that would create each topic. */
+type NewTopics = Readonly<Record<Exclude<PartChange['part'], 'group'>, NewTopic>>
+
 /** Kafka 4.4.0 writes dead letters only at this level of `share.version`. */
 const kafkaDeadLetterLevel = 2
 const transactionKeyType = 1
@@ -79,7 +76,7 @@ const consequences: ReadonlyMap<string, string> = new Map([
   [deadLetterKeys.copyHeaders, 'a dead job loses its headers'],
 ])
 
-/** Rejects without a change if the cluster refuses a setting, or if a part exists with other settings. */
+/** Rejects before its first change if the cluster refuses a setting, or if a part has other settings. A race can fail it later. */
 export async function createQueue(client: AdminClient, queue: NewQueue, options: CreationOptions = {}): Promise<CreatedQueue> {
   for (let races = 0; ; races += 1) {
     try {
@@ -97,108 +94,124 @@ async function attemptCreation(
   queue: NewQueue,
   { validateOnly = false, converges = false }: CreationOptions,
 ): Promise<CreatedQueue> {
-  const { name, partitions, replicationFactor } = queue
+  const { name } = queue
+  const { facts, topics, unsupported, warning } = await gatherFacts(client, queue, converges)
+  const plan = planCreation(facts)
+  switch (plan.situation) {
+    case 'other-settings':
+    case 'unwanted-timers':
+    case 'timer-name-taken':
+      throw refusal(name, plan.reason)
+    case 'compatible':
+      break
+    default:
+      return unreachable(plan)
+  }
+  const { changes, timers } = plan
+  if (!validateOnly) {
+    for (const change of changes) await makeChange(client, name, change, topics)
+    await prepareCoordinators(client, name, timers)
+  }
+  return {
+    name,
+    deadLetterTopic: facts.deadLetterTopicName,
+    timerTopic: timers.kind === 'none' || timers.kind === 'omitted' ? null : timerTopicOf(name),
+    created: changes.length > 0,
+    ...(warning === null ? {} : { warning }),
+    missing: [
+      ...unsupported.map((setting) => ({ setting, message: `The cluster does not support ${setting}, so ${consequences.get(setting)}.` })),
+      ...(timers.kind === 'omitted' ? [{ setting: timersKey, message: `${timers.reason} So single jobs cannot be delayed.` }] : []),
+    ],
+  }
+}
+
+/** Changes nothing. Rejects if the cluster cannot have this queue, whichever parts exist. */
+async function gatherFacts(client: AdminClient, queue: NewQueue, converges: boolean) {
+  const { name } = queue
   if ((queue.backoffMs ?? 0) > (queue.maxBackoffMs ?? Infinity)) throw refusal(name, 'the back-off is longer than its maximum')
-  const share = (await listFeatures(client)).find((it) => it.name === SHARE_VERSION)
-  const broker = await checkCluster(client, name, share)
+  const share = checkShareGroups(name, await listFeatures(client))
+  const broker = await checkBrokers(client, name)
+  const parts = await readParts(client, name, broker)
+  const { wanted, unsupported } = await validateSettings(client, queue, parts, await requestedSettings(client, queue, parts, broker))
+  // A cluster without the back-off may be Kafka.
+  if (unsupported.includes(queueKeys.backoffMs) && share.level < Math.min(kafkaDeadLetterLevel, share.maxLevel))
+    throw refusal(name, `dead-letter topics need a higher ${SHARE_VERSION}. ${upgradeAdvice(kafkaDeadLetterLevel)}`)
+
+  const topics = newTopics(queue, parts, wanted)
+  const timerTopic = await lookUpTimerTopic(client, name)
+  const found = { ...parts, queue, converges, wanted, hasTimerTopic: timerTopic !== null && timerTopic !== 'forbidden' }
+  const timerSupport = lacksTimers(found) ? await checkTimerSupport(client, queue, topics['timer-topic'], broker) : null
+  const warning = parts.topic === null ? await inheritedJobsWarning(client, name, timerTopic) : null
+  return { facts: { ...found, timerSupport }, topics, unsupported, warning }
+}
+
+async function readParts(client: AdminClient, name: string, broker: ConfigLayer): Promise<ExistingParts> {
   const topic = await existingTopic(client, name)
   const group = await Settings.of(client, 'group', name)
   const type = (await findGroup(client, name))?.type ?? 'share'
   if (type !== 'share') throw refusal(name, `group ${name} is a ${type} group. Choose another name, or delete that group`)
-  const isGroupReady = Boolean(group.get(deadLetterKeys.topicName))
-  const deadLetterTopic = group.get(deadLetterKeys.topicName) || deadLetterPrefixOf(broker) + name
-  const dead = {
-    name: deadLetterTopic === name ? `dlq.${name}` : deadLetterTopic,
-    partitions: 1,
-    replicationFactor: topic?.replicationFactor ?? replicationFactor,
-  }
-  const deadTopic = await existingTopic(client, dead.name)
-
-  const groupChanges = (settings: readonly Setting[]): ResourceChanges => {
-    return { type: 'group', name, changes: settings.map((it) => ({ ...it, operation: 'set' })) }
-  }
-  const validateTopic = (it: NewTopic, exists: boolean): Promise<unknown> =>
-    exists
-      ? alterConfigs(client, [{ ...groupChanges(it.configs ?? []), type: 'topic', name: it.name }], { validateOnly: true })
-      : createTopic(client, it, { validateOnly: true })
-  const missing: string[] = []
-  const attempts = queue.attempts ?? (isGroupReady ? attemptsIn(group) : await defaultAttempts(client, name, group, broker))
-  const jobBytesMax = Number(
-    queue.config?.get('max.message.bytes') ?? topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0,
-  )
-  // An existing dead-letter topic may be shared, so it need not be as durable as this queue.
-  const inherited = deadTopic === null ? (topic?.settings.own ?? chosenConfig(queue)) : undefined
-  const wanted = settingsOf(queue, dead.name, attempts, deadLetterConfigs(inherited ?? new Map(), jobBytesMax))
-  const main = { name, partitions, replicationFactor }
-  const configs = await supported(wanted.topic, missing, (it) => validateTopic({ ...main, configs: it }, topic !== null))
-  const groupConfigs = await supported(wanted.group, missing, (it) => alterConfigs(client, [groupChanges(it)], { validateOnly: true }))
-  await validateTopic({ ...dead, configs: wanted.dead }, deadTopic !== null)
-  if (missing.includes(queueKeys.backoffMs) && share !== undefined && share.level < Math.min(kafkaDeadLetterLevel, share.maxLevel))
-    throw refusal(name, `dead-letter topics need a higher ${SHARE_VERSION}. ${upgradeAdvice(kafkaDeadLetterLevel)}`)
-
-  const newGroupConfigs = isGroupReady ? [] : groupConfigs.filter((it) => !group.ownKeys.includes(it.name))
-  const differences = [
-    ...(topic === null || converges ? [] : [...layoutDifferences(queue, topic), ...differencesOf('topic', name, topic.settings, configs)]),
-    ...differencesOf(
-      'group',
-      name,
-      group,
-      groupConfigs.filter((it) => !newGroupConfigs.includes(it) && !(converges && groupOptionKeys.includes(it.name))),
-    ),
-    ...(deadTopic === null || (converges && deadTopic.settings.isEnabled(deadLetterKeys.topicEnable))
-      ? []
-      : differencesOf('topic', dead.name, deadTopic.settings, wanted.dead)),
-  ]
-  if (differences.length > 0) throw refusal(name, `it exists in part or whole, with other settings. ${differences.join(' ')}`)
-
-  const own = topic?.settings.own ?? new Map(configs.map((it) => [it.name, it.value]))
-  const timers = newTimerTopic(name, dead.replicationFactor, own)
-  const isNew = topic === null || !isGroupReady
-  const found = await lookUpTimerTopic(client, name)
-  const hasTimers = found !== null && found !== 'forbidden'
-  if (hasTimers && queue.jobDelays === false) throw refusal(name, `it exists in part or whole, with the timer topic ${timers.name}`)
-  const isPending = group.isEnabled(timersPendingKey)
-  if (isPending && queue.jobDelays === false)
-    throw refusal(
-      name,
-      `it exists in part or whole, with job delays. ${differencesOf('group', name, group, [{ ...pendingTimers, value: 'false' }]).join()}`,
-    )
-  const needsTimers = !hasTimers && (queue.jobDelays ?? isNew)
-  const obstacle = needsTimers ? await timerObstacle(client, queue, timers, broker) : null
-  const addsTimers = needsTimers && obstacle === null
-  const defersTimers = addsTimers && queue.jobDelays === undefined && (await supportsPendingTimers(client, name))
-  const warning = topic === null ? await inheritedJobsWarning(client, name, found) : null
-
-  const result = {
-    name,
-    deadLetterTopic: dead.name,
-    timerTopic: hasTimers || (needsTimers ? addsTimers : isPending) ? timers.name : null,
-    created: isNew || deadTopic === null || addsTimers,
-    ...(warning === null ? {} : { warning }),
-    missing: [
-      ...missing.map((setting) => ({ setting, message: `The cluster does not support ${setting}, so ${consequences.get(setting)}.` })),
-      ...(obstacle === null ? [] : [{ setting: timersKey, message: `${obstacle} So single jobs cannot be delayed.` }]),
-    ],
-  }
-  if (validateOnly) return result
-  if (deadTopic === null) await createTopic(client, { ...dead, configs: wanted.dead })
-  if (defersTimers) newGroupConfigs.push(pendingTimers)
-  else if (addsTimers) await createTopic(client, timers)
-  if (!isGroupReady || defersTimers) await changeConfigs(client, groupChanges(newGroupConfigs))
-  if (topic === null) await createTopic(client, { ...main, configs })
-  await Promise.all([
-    prepareCoordinator(client, shareKeyType, async () => `${name}:${(await describeTopic(client, name)).id}:0`),
-    ...(addsTimers ? [prepareCoordinator(client, transactionKeyType, () => `${moverGroupOf(name)}-`)] : []),
-  ])
-  return result
+  // A group that names the queue's own topic would run its dead jobs again. With another name here, the plan refuses it as a difference.
+  const named = group.get(deadLetterKeys.topicName)
+  const deadLetterTopicName = named && named !== name ? named : newDeadLetterTopicName(name, broker)
+  return { topic, group, deadLetterTopicName, deadLetterTopic: await existingTopic(client, deadLetterTopicName) }
 }
 
-function attemptsIn(group: Settings): number {
+async function requestedSettings(
+  client: AdminClient,
+  queue: NewQueue,
+  { topic, group, deadLetterTopicName, deadLetterTopic }: ExistingParts,
+  broker: ConfigLayer,
+): Promise<CreationFacts['wanted']> {
+  const attempts = queue.attempts ?? (isQueueGroup(group) ? attemptsIn(group) : await defaultAttempts(client, queue.name, group, broker))
+  const chosen = chosenConfig(queue)
+  const jobBytesMax = chosen.get('max.message.bytes') ?? topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes')
+  // An existing dead-letter topic may be shared, so it need not be as durable as this queue.
+  const inherited = deadLetterTopic === null ? (topic?.settings.own ?? chosen) : noLayer
+  return settingsOf(queue, deadLetterTopicName, attempts, deadLetterConfigs(inherited, Number(jobBytesMax ?? 0)))
+}
+
+/** Returns the settings that the cluster accepts, and the keys of the optional ones that it lacks. Rejects if it refuses another one. */
+async function validateSettings(client: AdminClient, queue: NewQueue, parts: ExistingParts, requested: CreationFacts['wanted']) {
+  const topics = newTopics(queue, parts, requested)
+  const validateChange = (type: 'topic' | 'group', name: string, settings: readonly Setting[]): Promise<void> =>
+    alterConfigs(client, [changesOf(type, name, settings)], { validateOnly: true })
+  const validateTopic = (topic: NewTopic, found: FoundTopic | null, configs: readonly Setting[]): Promise<unknown> =>
+    found === null ? createTopic(client, { ...topic, configs }, { validateOnly: true }) : validateChange('topic', topic.name, configs)
+
+  const unsupported: string[] = []
+  const topic = await supported(requested.topic, unsupported, (it) => validateTopic(topics.topic, parts.topic, it))
+  const group = await supported(requested.group, unsupported, (it) => validateChange('group', queue.name, it))
+  await validateTopic(topics['dead-letter-topic'], parts.deadLetterTopic, requested.dead)
+  return { wanted: { topic, group, dead: requested.dead }, unsupported }
+}
+
+/** The other topics follow the queue's topic, as it is or as it will be. */
+function newTopics(queue: NewQueue, { topic, deadLetterTopicName }: ExistingParts, wanted: CreationFacts['wanted']): NewTopics {
+  const { name, partitions } = queue
+  const replicationFactor = topic?.replicationFactor ?? queue.replicationFactor
+  const own = topic?.settings.own ?? new Map(wanted.topic.map((it) => [it.name, it.value]))
+  return {
+    topic: { name, partitions, replicationFactor, configs: wanted.topic },
+    'dead-letter-topic': { name: deadLetterTopicName, partitions: 1, replicationFactor, configs: wanted.dead },
+    'timer-topic': newTimerTopic(name, replicationFactor, own),
+  }
+}
+
+function makeChange(client: AdminClient, name: string, change: PartChange, topics: NewTopics): Promise<unknown> {
+  if (change.part === 'group') return changeConfigs(client, changesOf('group', name, change.settings))
+  return createTopic(client, topics[change.part])
+}
+
+function changesOf(type: 'topic' | 'group', name: string, settings: readonly Setting[]): ResourceChanges {
+  return { type, name, changes: settings.map((it) => ({ ...it, operation: 'set' })) }
+}
+
+function attemptsIn(group: FoundSettings): number {
   return Number(group.get(queueKeys.attempts) ?? attemptsDefault)
 }
 
 /** Fewer than the usual default if the brokers allow no more. */
-export async function defaultAttempts(client: AdminClient, name: string, group: Settings, broker: ConfigLayer): Promise<number> {
+export async function defaultAttempts(client: AdminClient, name: string, group: FoundSettings, broker: ConfigLayer): Promise<number> {
   if (broker.has(attemptsMaxKey)) return Math.min(attemptsDefault, Number(broker.get(attemptsMaxKey)))
   try {
     const changes = [{ name: queueKeys.attempts, value: String(attemptsDefault), operation: 'set' }] as const
@@ -208,6 +221,14 @@ export async function defaultAttempts(client: AdminClient, name: string, group: 
     if (!hasCode(error, 'INVALID_CONFIG')) throw error
     return attemptsIn(group)
   }
+}
+
+async function prepareCoordinators(client: AdminClient, name: string, timers: TimerOutcome): Promise<void> {
+  const addsTimers = timers.kind === 'created' || timers.kind === 'deferred'
+  await Promise.all([
+    prepareCoordinator(client, shareKeyType, async () => `${name}:${(await describeTopic(client, name)).id}:0`),
+    ...(addsTimers ? [prepareCoordinator(client, transactionKeyType, () => `${moverGroupOf(name)}-`)] : []),
+  ])
 }
 
 /** The first lookup of a coordinator creates its topic. If the lookup fails, the first worker waits for that instead. */
@@ -220,50 +241,6 @@ async function prepareCoordinator(client: AdminClient, keyType: number, key: () 
     })
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
-  }
-}
-
-function chosenConfig({ config }: Pick<NewQueue, 'config'>): ConfigLayer {
-  return new Map([...(config ?? [])].flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
-}
-
-export function settingsOf(
-  queue: NewQueue,
-  deadLetterTopic: string,
-  attempts: number | undefined,
-  deadConfigs: ConfigLayer,
-): Record<'topic' | 'group' | 'dead', Setting[]> {
-  const option = (key: keyof typeof queueKeys, fallback?: number): Setting[] => {
-    const value = queue[key] ?? fallback
-    return value === undefined ? [] : [{ name: queueKeys[key], value: String(Math.round(value)), isDefault: queue[key] === undefined }]
-  }
-  return {
-    topic: [
-      ...[...keepsRecords, ...option('keepFinishedMs', keepFinishedMsDefault), ...option('delayMs')].filter(
-        (it) => !queue.config?.has(it.name),
-      ),
-      ...Array.from(chosenConfig(queue), ([name, value]) => ({ name, value })),
-    ],
-    group: [
-      { name: 'share.auto.offset.reset', value: 'earliest' },
-      { name: 'share.isolation.level', value: 'read_committed' },
-      { name: deadLetterKeys.topicName, value: deadLetterTopic },
-      { name: deadLetterKeys.copyRecord, value: 'true' },
-      { name: deadLetterKeys.copyHeaders, value: 'true' },
-      ...option('attempts', attempts),
-      ...option('backoffMs', Math.min(backoffMsDefault, queue.maxBackoffMs ?? Infinity)),
-      ...option('maxBackoffMs'),
-      ...option('lockDurationMs'),
-      ...(queue.rateLimit === undefined ? [] : [{ name: rateLimitKey, value: rateLimitText(queue.rateLimit) }]),
-    ],
-    dead: [
-      ...[
-        ...keepsRecords,
-        { name: deadLetterKeys.topicEnable, value: 'true' },
-        ...Array.from(deadConfigs, ([name, value]) => ({ name, value, isDefault: true })),
-      ].filter((it) => !queue.deadLetterConfig?.has(it.name)),
-      ...Array.from(chosenConfig({ config: queue.deadLetterConfig }), ([name, value]) => ({ name, value })),
-    ],
   }
 }
 
@@ -302,10 +279,15 @@ function limitAdvice({ name }: Setting): string {
   return name === queueKeys.lockDurationMs ? `${bounds('record.lock.duration.ms')}.` : ''
 }
 
-/** Returns a broker's settings; none if the user may not describe them. */
-async function checkCluster(client: AdminClient, name: string, share: Feature | undefined): Promise<ConfigLayer> {
+function checkShareGroups(name: string, features: readonly Feature[]): Feature {
+  const share = features.find((it) => it.name === SHARE_VERSION)
   if (share === undefined) throw refusal(name, 'the cluster has no share groups. A queue needs Odradek, or Kafka 4.4 or later')
   if (share.level < 1) throw refusal(name, `share groups are disabled. ${upgradeAdvice(share.maxLevel)}`)
+  return share
+}
+
+/** Returns a broker's settings; none if the user may not describe them. */
+async function checkBrokers(client: AdminClient, name: string): Promise<ConfigLayer> {
   const brokers = await liveBrokers(client)
   const keys = [deadLetterKeys.namePrefix, stateReplicasKey, transactionReplicasKey, attemptsMaxKey, 'message.max.bytes']
   const describe = (id: number) => describeConfigs(client, [{ type: 'broker', name: String(id) }], { keys, ignoreForbidden: true })
@@ -320,33 +302,11 @@ async function checkCluster(client: AdminClient, name: string, share: Feature | 
   return settings
 }
 
-async function existingTopic(client: AdminClient, name: string) {
+async function existingTopic(client: AdminClient, name: string): Promise<FoundTopic | null> {
   const topic = await findTopic(client, name)
   if (topic === null) return null
   const settings = await Settings.of(client, 'topic', name)
   return { partitions: topic.partitions.length, replicationFactor: await targetReplicationFactor(client, topic), settings }
-}
-
-function layoutDifferences(wanted: NewQueue, topic: Pick<NewQueue, 'partitions' | 'replicationFactor'>): string[] {
-  const labels = [
-    ['partitions', 'partition count'],
-    ['replicationFactor', 'replication factor'],
-  ] as const
-  return labels
-    .filter(([key]) => (wanted[key] ?? topic[key]) !== topic[key])
-    .map(([key, label]) => `Topic ${wanted.name} has ${label} ${topic[key]}, not ${wanted[key]}.`)
-}
-
-function differencesOf(type: 'topic' | 'group', name: string, actual: Settings, wanted: readonly Setting[]): string[] {
-  const differing = wanted.filter((it) => !hasValue(actual, it) && !(it.isDefault === true && actual.ownKeys.includes(it.name)))
-  if (differing.length === 0) return []
-  const values = differing.map((it) => `${it.name}=${actual.get(it.name) ?? ''} instead of ${it.value}`)
-  const command = ['odradek config set', `--${type}`, shellQuoted(name), ...differing.map((it) => `${it.name}=${it.value}`)].join(' ')
-  return [`${type === 'topic' ? 'Topic' : 'Group'} ${name} has ${values.join(', ')}; to change that, run "${command}".`]
-}
-
-function hasValue(actual: Settings, { name, value }: Setting): boolean {
-  return name === rateLimitKey ? isSameRateLimit(parseRateLimit(actual.get(name)), parseRateLimit(value)) : actual.get(name) === value
 }
 
 function upgradeAdvice(level: number): string {

@@ -2,7 +2,7 @@
 import { resolvePosition } from '../../client/records/positions.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { timerPartitionCount, timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
@@ -11,6 +11,7 @@ import { liveBrokers } from '../broker-settings.ts'
 import { counted } from '../counted.ts'
 import { createTopic, type NewTopic } from '../topic-changes.ts'
 import type { TopicDescription } from '../topics.ts'
+import type { TimerSupport } from './creation-plan.ts'
 import { findTopic, type NewQueue, Settings } from './queue.ts'
 
 export const transactionReplicasKey = 'transaction.state.log.replication.factor'
@@ -60,43 +61,52 @@ export function newTimerTopic(queue: string, replicationFactor: number | undefin
   return { name: timerTopicOf(queue), partitions: timerPartitionCount, replicationFactor, configs }
 }
 
-export const pendingTimers = { name: timersPendingKey, value: 'true', operation: 'set' } as const
+/** Validates the creation of `topic`, and changes nothing. `onFirstUse` is checked only if the user has not asked for the topic at once. */
+export async function checkTimerSupport(
+  client: AdminClient,
+  { name: queue, jobDelays }: NewQueue,
+  topic: NewTopic,
+  broker: ConfigLayer,
+): Promise<TimerSupport> {
+  const obstacle = (await creationObstacle(client, queue, topic)) ?? (await transactionObstacle(client, broker))
+  return obstacle ?? { kind: 'available', onFirstUse: jobDelays === undefined && (await supportsPendingTimers(client, queue)) }
+}
+
+async function creationObstacle(client: AdminClient, queue: string, topic: NewTopic): Promise<TimerSupport | null> {
+  try {
+    // Create on the cluster is not enough: the user could neither count nor delete the topic afterwards.
+    await findTimerTopic(client, queue)
+    await createTopic(client, topic, { validateOnly: true })
+    return null
+  } catch (error) {
+    if (hasCode(error, 'INVALID_CONFIG') && error.configKeys.includes(timersKey))
+      return { kind: 'unavailable', reason: `The cluster does not support ${timersKey}.` }
+    if (hasCode(error, 'INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED', 'POLICY_VIOLATION', 'INVALID_PARTITIONS'))
+      return { kind: 'unavailable', reason: error.message }
+    // Otherwise a concurrent call has created the timer topic, which this broker may not know yet.
+    const other = hasCode(error, 'TOPIC_ALREADY_EXISTS') ? await findTopic(client, topic.name) : null
+    if (other === null || (await findTimerTopic(client, queue)) !== null) throw error
+    return { kind: 'name-taken' }
+  }
+}
+
+/** A due job moves to the queue's topic in a transaction. */
+async function transactionObstacle(client: AdminClient, broker: ConfigLayer): Promise<TimerSupport | null> {
+  const replicas = Number(broker.get(transactionReplicasKey) ?? 1)
+  const brokers = (await liveBrokers(client)).length
+  if (replicas <= brokers || (await client.metadata([TRANSACTIONS_TOPIC])).topics[0]?.partitions.length !== 0) return null
+  const cause = `${transactionReplicasKey} is ${replicas}, but the cluster has ${counted(brokers, 'live broker')}`
+  return { kind: 'unavailable', reason: `Transactions are unavailable: ${cause}.` }
+}
 
 /** The controller refuses the key unless it and all brokers can create the topic on first use. */
-export async function supportsPendingTimers(client: AdminClient, queue: string): Promise<boolean> {
+async function supportsPendingTimers(client: AdminClient, queue: string): Promise<boolean> {
   try {
-    await alterConfigs(client, [{ type: 'group', name: queue, changes: [pendingTimers] }], { validateOnly: true })
+    const changes = [{ name: timersPendingKey, value: 'true', operation: 'set' }] as const
+    await alterConfigs(client, [{ type: 'group', name: queue, changes }], { validateOnly: true })
     return true
   } catch (error) {
     if (!hasCode(error, 'INVALID_CONFIG')) throw error
     return false
   }
-}
-
-/** Why the queue must do without the topic, as a sentence, or null. An unrelated topic of that name fails `jobDelays: true`. */
-export async function timerObstacle(
-  client: AdminClient,
-  { name: queue, jobDelays }: NewQueue,
-  topic: NewTopic,
-  broker: ConfigLayer,
-): Promise<string | null> {
-  try {
-    // Create on the cluster is not enough: the user could neither count nor delete the topic afterwards.
-    await findTimerTopic(client, queue)
-    await createTopic(client, topic, { validateOnly: true })
-  } catch (error) {
-    if (hasCode(error, 'INVALID_CONFIG') && error.configKeys.includes(timersKey)) return `The cluster does not support ${timersKey}.`
-    if (hasCode(error, 'INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED', 'POLICY_VIOLATION', 'INVALID_PARTITIONS'))
-      return error.message
-    // Otherwise a concurrent call has created the timer topic, which this broker may not know yet.
-    const other = hasCode(error, 'TOPIC_ALREADY_EXISTS') ? await findTopic(client, topic.name) : null
-    if (other === null || (await findTimerTopic(client, queue)) !== null) throw error
-    if (jobDelays !== true) return `Topic ${topic.name} exists, and is no timer topic.`
-    const advice = 'Choose another name, delete that topic, or omit --job-delays (jobDelays).'
-    throw new AdminError('INVALID_CONFIG', `Cannot create queue ${queue}: topic ${topic.name} exists, and is no timer topic. ${advice}`)
-  }
-  const replicas = Number(broker.get(transactionReplicasKey) ?? 1)
-  const brokers = (await liveBrokers(client)).length
-  if (replicas <= brokers || (await client.metadata([TRANSACTIONS_TOPIC])).topics[0]?.partitions.length !== 0) return null
-  return `Transactions are unavailable: ${transactionReplicasKey} is ${replicas}, but the cluster has ${counted(brokers, 'live broker')}.`
 }

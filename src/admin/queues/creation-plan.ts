@@ -1,0 +1,208 @@
+// Decides what `createQueue` changes. A queue's parts are a dead-letter topic, an optional timer topic, a group's settings, and its topic.
+//
+// Promise: a plan only adds what is missing. It changes no existing topic, and no setting that the group has itself, except the mark for a
+// pending timer topic. If an existing part differs from the request, the plan is a refusal and nothing changes.
+// The queue's topic comes last. Brokers apply metadata in order, so a broker that accepts a job in a new topic knows the other parts.
+//
+// Each change is atomic. A run may stop after any of them, and the next plan has the rest. If another client creates a topic after the
+// facts were read, that change fails and the caller plans again. A group setting that another client sets in that time may be overwritten.
+import { assert } from '../../base/assert.ts'
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
+import { isSameRateLimit, parseRateLimit, rateLimitKey } from '../../config/queue-rate-limit.ts'
+import { timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { classifyTimers, type TimerFacts } from './missing-parts.ts'
+import type { Setting } from './new-settings.ts'
+import { groupOptionKeys, type NewQueue, type Settings } from './queue.ts'
+
+/** `get` returns the effective value, which may be a default of the brokers. `own` has the values that are set on the part itself. */
+export type FoundSettings = Pick<Settings, 'get' | 'isEnabled' | 'own'>
+
+export interface FoundTopic {
+  readonly partitions: number
+  readonly replicationFactor: number | undefined
+  readonly settings: FoundSettings
+}
+
+/** Whether the cluster would let this user give the queue a timer topic. */
+export type TimerSupport =
+  /** `onFirstUse`: the brokers can create it for the first delayed job. */
+  | { readonly kind: 'available'; readonly onFirstUse: boolean }
+  /** An unrelated topic has the name. */
+  | { readonly kind: 'name-taken' }
+  /** The reason is a sentence. */
+  | { readonly kind: 'unavailable'; readonly reason: string }
+
+export interface CreationFacts {
+  readonly queue: Pick<NewQueue, 'name' | 'partitions' | 'replicationFactor' | 'jobDelays'>
+  /** The caller applies a resource file, and itself brings the existing topics and the group's options in line with it. */
+  readonly converges: boolean
+  readonly deadLetterTopicName: string
+  /** The settings that the request gives each part, without those that the cluster does not support. */
+  readonly wanted: Readonly<Record<'topic' | 'group' | 'dead', readonly Setting[]>>
+  /** Null if the topic does not exist. */
+  readonly topic: FoundTopic | null
+  readonly deadLetterTopic: FoundTopic | null
+  /** Every group name has settings, even if no such group exists. */
+  readonly group: FoundSettings
+  /** False if the user may not describe it. */
+  readonly hasTimerTopic: boolean
+  /** Null if it was not checked, because `lacksTimers` is false. */
+  readonly timerSupport: TimerSupport | null
+}
+
+export type PartChange =
+  { readonly part: 'dead-letter-topic' | 'timer-topic' | 'topic' } | { readonly part: 'group'; readonly settings: readonly Setting[] }
+
+export type TimerOutcome =
+  /** The timer topic exists or is pending. */
+  | { readonly kind: 'kept' }
+  | { readonly kind: 'none' }
+  | { readonly kind: 'created' }
+  /** The group gets the mark for a pending timer topic. */
+  | { readonly kind: 'deferred' }
+  /** The queue works without it. The reason is a sentence. */
+  | { readonly kind: 'omitted'; readonly reason: string }
+
+export type CreationPlan =
+  /** An existing part has other settings or counts than the request. */
+  | { readonly situation: 'other-settings'; readonly reason: string }
+  /** The user declines job delays, but the queue has them. */
+  | { readonly situation: 'unwanted-timers'; readonly reason: string }
+  /** The user asks for job delays, but an unrelated topic has the timer topic's name. Delayed jobs would never leave it. */
+  | { readonly situation: 'timer-name-taken'; readonly reason: string }
+  /** The existing parts fit. The changes add the others, in order. A complete queue needs none. */
+  | { readonly situation: 'compatible'; readonly changes: readonly PartChange[]; readonly timers: TimerOutcome }
+
+type FoundParts = Omit<CreationFacts, 'timerSupport'>
+
+export function planCreation(facts: CreationFacts): CreationPlan {
+  const differences = [...topicDifferences(facts), ...groupDifferences(facts), ...deadLetterDifferences(facts)]
+  if (differences.length > 0)
+    return { situation: 'other-settings', reason: `it exists in part or whole, with other settings. ${differences.join(' ')}` }
+
+  const timerSituation = classifyTimers(timerFactsOf(facts))
+  if (timerSituation === 'unwanted') return { situation: 'unwanted-timers', reason: unwantedTimersReason(facts) }
+  if (timerSituation === 'requested' && facts.timerSupport?.kind === 'name-taken') {
+    const advice = 'Choose another name, delete that topic, or omit --job-delays (jobDelays).'
+    return { situation: 'timer-name-taken', reason: `topic ${timerTopicOf(facts.queue.name)} exists, and is no timer topic. ${advice}` }
+  }
+
+  const timers = timerSituation === 'kept' || timerSituation === 'none' ? { kind: timerSituation } : newTimers(facts)
+  const changes = changesOf(facts, timers)
+  assertOnlyAdds(facts, changes)
+  return { situation: 'compatible', changes, timers }
+}
+
+/** Whether the plan needs `timerSupport`. The check takes requests and rights that other plans do without. */
+export function lacksTimers(found: FoundParts): boolean {
+  const situation = classifyTimers(timerFactsOf(found))
+  return situation === 'requested' || situation === 'default'
+}
+
+/** Until the group names a dead-letter topic, it is not a queue's group. */
+export function isQueueGroup(group: FoundSettings): boolean {
+  return Boolean(group.get(deadLetterKeys.topicName))
+}
+
+function timerFactsOf({ queue, topic, group, hasTimerTopic }: FoundParts): TimerFacts {
+  const withoutTimerTopic = group.isEnabled(timersPendingKey) ? 'pending' : 'missing'
+  return {
+    hasTopic: topic !== null,
+    hasQueueGroup: isQueueGroup(group),
+    timerTopic: hasTimerTopic ? 'exists' : withoutTimerTopic,
+    jobDelays: queue.jobDelays,
+  }
+}
+
+function newTimers({ queue, timerSupport }: CreationFacts): TimerOutcome {
+  assert(timerSupport !== null, 'the support for a missing timer topic was not checked')
+  switch (timerSupport.kind) {
+    case 'name-taken':
+      return { kind: 'omitted', reason: `Topic ${timerTopicOf(queue.name)} exists, and is no timer topic.` }
+    case 'unavailable':
+      return { kind: 'omitted', reason: timerSupport.reason }
+    case 'available':
+      // Most queues never delay a job, and the topic has many partitions.
+      return timerSupport.onFirstUse && queue.jobDelays === undefined ? { kind: 'deferred' } : { kind: 'created' }
+  }
+}
+
+function changesOf(facts: CreationFacts, timers: TimerOutcome): PartChange[] {
+  const changes: PartChange[] = []
+  if (facts.deadLetterTopic === null) changes.push({ part: 'dead-letter-topic' })
+  if (timers.kind === 'created') changes.push({ part: 'timer-topic' })
+  const settings = newGroupSettings(facts)
+  if (timers.kind === 'deferred') settings.push({ name: timersPendingKey, value: 'true' })
+  if (settings.length > 0) changes.push({ part: 'group', settings })
+  if (facts.topic === null) changes.push({ part: 'topic' })
+  return changes
+}
+
+/** An existing queue's group gets none, because they would change how its jobs run. Another group gets the keys that it has not set. */
+function newGroupSettings({ group, wanted }: CreationFacts): Setting[] {
+  if (isQueueGroup(group)) return []
+  return wanted.group.filter((it) => !group.own.has(it.name))
+}
+
+function topicDifferences({ queue, converges, topic, wanted }: CreationFacts): string[] {
+  if (topic === null || converges) return []
+  const countDifference = (label: string, actual: number | undefined, chosen: number | undefined): string[] =>
+    chosen === undefined || chosen === actual ? [] : [`Topic ${queue.name} has ${label} ${actual}, not ${chosen}.`]
+  return [
+    ...countDifference('partition count', topic.partitions, queue.partitions),
+    ...countDifference('replication factor', topic.replicationFactor, queue.replicationFactor),
+    ...settingDifferences('topic', queue.name, topic.settings, wanted.topic),
+  ]
+}
+
+function groupDifferences(facts: CreationFacts): string[] {
+  const added = newGroupSettings(facts)
+  const isLeftToCaller = ({ name }: Setting): boolean => facts.converges && groupOptionKeys.includes(name)
+  const compared = facts.wanted.group.filter((it) => !added.includes(it) && !isLeftToCaller(it))
+  return settingDifferences('group', facts.queue.name, facts.group, compared)
+}
+
+function deadLetterDifferences({ converges, deadLetterTopicName, deadLetterTopic, wanted }: CreationFacts): string[] {
+  if (deadLetterTopic === null) return []
+  // A resource file keeps the settings that it does not list. But a topic that accepts no dead letters may belong to another application.
+  if (converges && deadLetterTopic.settings.isEnabled(deadLetterKeys.topicEnable)) return []
+  return settingDifferences('topic', deadLetterTopicName, deadLetterTopic.settings, wanted.dead)
+}
+
+function unwantedTimersReason({ queue, group, hasTimerTopic }: CreationFacts): string {
+  if (hasTimerTopic) return `it exists in part or whole, with the timer topic ${timerTopicOf(queue.name)}`
+  return `it exists in part or whole, with job delays. ${differenceText('group', queue.name, group, [{ name: timersPendingKey, value: 'false' }])}`
+}
+
+function settingDifferences(type: 'topic' | 'group', name: string, actual: FoundSettings, wanted: readonly Setting[]): string[] {
+  const differing = wanted.filter((it) => !satisfies(actual, it))
+  return differing.length === 0 ? [] : [differenceText(type, name, actual, differing)]
+}
+
+function satisfies(actual: FoundSettings, { name, value, isDefault }: Setting): boolean {
+  // An earlier choice outranks a default.
+  if (isDefault === true && actual.own.has(name)) return true
+  if (name === rateLimitKey) return isSameRateLimit(parseRateLimit(actual.get(name)), parseRateLimit(value))
+  return actual.get(name) === value
+}
+
+function differenceText(type: 'topic' | 'group', name: string, actual: FoundSettings, differing: readonly Setting[]): string {
+  const values = differing.map((it) => `${it.name}=${actual.get(it.name) ?? ''} instead of ${it.value}`)
+  const command = ['odradek config set', `--${type}`, shellQuoted(name), ...differing.map((it) => `${it.name}=${it.value}`)].join(' ')
+  return `${type === 'topic' ? 'Topic' : 'Group'} ${name} has ${values.join(', ')}; to change that, run "${command}".`
+}
+
+/** Checks the promise on a list of changes. */
+export function assertOnlyAdds(found: FoundParts, changes: readonly PartChange[]): void {
+  const exists = { 'dead-letter-topic': found.deadLetterTopic !== null, 'timer-topic': found.hasTimerTopic, topic: found.topic !== null }
+  for (const change of changes) {
+    if (change.part === 'group') {
+      const isOverwritten = ({ name }: Setting): boolean => name !== timersPendingKey && found.group.own.has(name)
+      assert(!change.settings.some(isOverwritten), 'the plan overwrites a setting of the group')
+    } else {
+      assert(!exists[change.part], 'the plan creates an existing topic')
+    }
+  }
+  assert(exists.topic || changes.at(-1)?.part === 'topic', "the plan does not end with the queue's topic")
+}
