@@ -33,6 +33,7 @@ export const testsByFile = {
   // What creating a queue changes
   'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],
   'src/admin/queues/creation-plan.ts': ['src/admin/queues/creation-plan.test.ts'],
+  'src/admin/resources/topic-roles.ts': ['src/admin/resources/topic-roles.test.ts'],
 
   // Whether a host may be changed
   'src/cli/deploy/apply/host-obstacles.ts': ['src/cli/deploy/apply/host-obstacles.test.ts'],

@@ -78,7 +78,7 @@ function planTopic(planning: TopicPlanning, topic: DeclaredTopic): void {
       },
       run: async (client) => createTopic(client, await assigned(client)),
     })
-  } else if (topic.ifExists === undefined && present.isQueue) {
+  } else if (topic.ifExists === undefined && present.kind !== 'topic') {
     draft.refuse(topic, `Topic ${name} is a queue. List it under "queues".`)
   } else if (topic.absent === true) {
     const countLoss = (client: AdminClient) => countTopicLoss(client, [present])

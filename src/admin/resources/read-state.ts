@@ -1,5 +1,5 @@
 // Reads the part of a cluster that a plan or an export needs. An incomplete read rejects, so nothing counts as missing by mistake.
-import { acceptsDeadLetters, deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
+import { deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { MirrorLink } from '../../metadata/mirrors.ts'
@@ -8,8 +8,6 @@ import { check, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigResource, describeConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
-import { timersKey } from '../../protocol/queues/job-timers.ts'
 import { ownConfigs } from '../own-configs.ts'
 import { defaultAttempts } from '../queues/create-queue.ts'
 import { attemptsDefault } from '../queues/new-settings.ts'
@@ -17,16 +15,13 @@ import { queueKeys, Settings } from '../queues/queue.ts'
 import { type EntityQuotas, listQuotas } from '../quotas.ts'
 import { listReassignments, targetReplicationFactor } from '../rebalance/reassignments.ts'
 import { listTopics, type TopicDescription } from '../topics.ts'
-import type { Resources } from './declared.ts'
+import type { DeclaredQueue, Resources } from './declared.ts'
+import { classifyTopics, possibleQueues, type RoleFacts, type TopicRole } from './topic-roles.ts'
 
-export interface TopicState extends TopicDescription {
+export interface TopicState extends TopicDescription, TopicRole {
   /** These two are read only for the topics that the resources may change. */
   readonly config: ConfigLayer
   readonly replicationFactor: number | undefined
-  /** The feature that manages the topic, in place of a file. */
-  readonly owner: 'cluster' | 'mirror' | 'queue' | null
-  /** Also true if the caller may not read the queue's group, but sees one of its other topics. */
-  readonly isQueue: boolean
 }
 
 export interface ResourceState {
@@ -41,71 +36,110 @@ export interface ResourceState {
   readonly quotas: readonly EntityQuotas[]
 }
 
+/** The reads that a plan or an export needs. Each takes a right, so there are no others. */
+interface Scope {
+  /** The declared topics that the list lacks, and that may only be hidden. */
+  readonly unlisted: readonly string[]
+  /** The topics whose settings are compared. */
+  readonly withConfig: readonly string[]
+  readonly withReplicationFactor: ReadonlySet<string>
+  readonly needsMirrors: boolean
+}
+
+type Mirrors = Pick<ResourceState, 'links'> & Pick<RoleFacts, 'mirrored'>
+
+const noMirrors: Mirrors = { links: [], mirrored: new Set() }
+
 /** It needs rights only on the declared resources. */
 export async function readState(client: AdminClient, resources: Resources | 'all'): Promise<ResourceState> {
   const isAll = resources === 'all'
-  const { topics = [], queues = [], quotas = [], cluster }: Resources = isAll ? {} : resources
+  const { queues = [], quotas = [], cluster }: Resources = isAll ? {} : resources
   const listed = await listTopics(client)
   const existing = new Set(listed.map((it) => it.name))
-  const declared = [...topics, ...queues]
-  await checkMissing(
-    client,
-    declared.filter((it) => it.ifExists === undefined && !existing.has(it.name)).map((it) => it.name),
-  )
-  const names = isAll ? [...existing] : declared.filter((it) => existing.has(it.name) && it.ifExists !== 'keep').map((it) => it.name)
-  const configs = await readConfigs(client, 'topic', names, { ignoreMissing: isAll })
-  const mirrors = isAll || declared.some((it) => it.ifExists === undefined) ? await readMirrors(client) : null
-  const mirrored = new Set(mirrors?.topics.filter((it) => it.state !== 'stopped').map((it) => it.name))
-  const groups = await readConfigs(
-    client,
-    'group',
-    queues.map((it) => it.name),
-  )
-  const withParts = new Set(listed.flatMap((it) => it.queue ?? []))
-  // Brokers log each refused request, and old ones have no group settings, so only a topic that looks like a queue has its group read.
-  const looksLikeQueue = (name: string): boolean =>
-    acceptsDeadLetters(configs.get(`dlq.${name}`) ?? noLayer) ||
-    configs.get(name)?.has(queueKeys.keepFinishedMs) === true ||
-    (configs.has(name) && (withParts.has(name) || existing.has(`dlq.${name}`)))
-  const others = [...existing].filter((it) => !groups.has(it) && looksLikeQueue(it))
-  for (const [name, own] of await readOtherGroups(client, others)) if (deadLetterTopicOf(own) !== null) groups.set(name, own)
-  const deadLetterTopics = queues
-    .filter((it) => it.deadLetterConfig !== undefined)
-    .map(({ name }) => deadLetterTopicOf(groups.get(name) ?? noLayer) ?? `dlq.${name}`)
-  for (const [name, own] of await readConfigs(
-    client,
-    'topic',
-    deadLetterTopics.filter((it) => existing.has(it)),
-  ))
-    configs.set(name, own)
-  const withFactor = new Set(
-    isAll ? names : declared.filter((it) => it.replicationFactor !== undefined && it.ifExists === undefined).map((it) => it.name),
-  )
-  let reassignments: ReturnType<typeof listReassignments> | undefined
-  const listOnce = () => (reassignments ??= listReassignments(client))
-  // The dead-letter topic of an ordinary share group is an ordinary topic.
-  const ofQueues = new Set([...groups.values()].map(deadLetterTopicOf))
-  const states = new Map<string, TopicState>()
-  for (const topic of listed) {
-    const { name } = topic
-    if (isAll && !configs.has(name)) continue
-    const config = configs.get(name) ?? noLayer
-    const isPart = topic.queue !== undefined || ((config.has(timersKey) || ofQueues.has(name)) && !groups.has(name))
-    const owner = topic.isInternal || name === SCHEMAS_TOPIC ? 'cluster' : mirrored.has(name) ? 'mirror' : isPart ? 'queue' : null
-    const replicationFactor = withFactor.has(name) ? await targetReplicationFactor(client, topic, listOnce) : undefined
-    states.set(name, { ...topic, config, replicationFactor, owner, isQueue: groups.has(name) || withParts.has(name) })
-  }
-  const reverting = queues
-    .filter((it) => it.attempts === undefined && it.absent !== true && it.ifExists === undefined)
-    .find((it) => Number(groups.get(it.name)?.get(queueKeys.attempts) ?? attemptsDefault) !== attemptsDefault)
+  const scope = scopeOf(resources, existing)
+  await checkMissing(client, scope.unlisted)
+  const compared = await readConfigs(client, 'topic', scope.withConfig, { ignoreMissing: isAll })
+  const { links, mirrored } = scope.needsMirrors ? await readMirrors(client) : noMirrors
+  const groups = await readQueueGroups(client, queues, { listed, configs: compared })
+  const parts = comparedParts(queues, groups).filter((it) => existing.has(it))
+  const configs = new Map([...compared, ...(await readConfigs(client, 'topic', parts))])
+  const classified = classifyTopics({ listed, configs, groups, mirrored })
+  // An export omits a topic that was deleted between the two reads.
+  const topics = isAll ? classified.filter((it) => configs.has(it.name)) : classified
   return {
-    topics: states,
+    topics: await topicStates(client, topics, configs, scope.withReplicationFactor),
     groups,
-    links: mirrors?.links.filter((it) => it.state !== 'stopped') ?? [],
-    defaultAttempts: reverting !== undefined && (await allowsDefaultAttempts(client, reverting.name)) ? attemptsDefault : undefined,
-    cluster: (await readConfigs(client, 'broker', cluster !== undefined ? [''] : [])).get('') ?? noLayer,
+    links,
+    defaultAttempts: await readDefaultAttempts(client, queues, groups),
+    cluster: cluster === undefined ? noLayer : await readClusterConfig(client),
     quotas: quotas.length > 0 ? await listQuotas(client, {}) : [],
   }
+}
+
+function scopeOf(resources: Resources | 'all', existing: ReadonlySet<string>): Scope {
+  if (resources === 'all') return { unlisted: [], withConfig: [...existing], withReplicationFactor: existing, needsMirrors: true }
+  const declared = [...(resources.topics ?? []), ...(resources.queues ?? [])]
+  const converging = declared.filter((it) => it.ifExists === undefined)
+  return {
+    unlisted: converging.filter((it) => !existing.has(it.name)).map((it) => it.name),
+    withConfig: declared.filter((it) => existing.has(it.name) && it.ifExists !== 'keep').map((it) => it.name),
+    withReplicationFactor: new Set(converging.filter((it) => it.replicationFactor !== undefined).map((it) => it.name)),
+    needsMirrors: converging.length > 0,
+  }
+}
+
+/** A declared queue's group must be readable. The group of another topic is included if it is readable, and is a queue's. */
+async function readQueueGroups(
+  client: AdminClient,
+  queues: readonly DeclaredQueue[],
+  topics: Pick<RoleFacts, 'listed' | 'configs'>,
+): Promise<ResourceState['groups']> {
+  const declared = queues.map((it) => it.name)
+  const groups = await readConfigs(client, 'group', declared)
+  const others = possibleQueues(topics).filter((it) => !groups.has(it))
+  for (const [name, own] of await readOtherGroups(client, others)) if (deadLetterTopicOf(own) !== null) groups.set(name, own)
+  return groups
+}
+
+/** The other topics of the queues whose settings a plan needs. */
+function comparedParts(queues: readonly DeclaredQueue[], groups: ResourceState['groups']): string[] {
+  return queues
+    .filter((it) => it.deadLetterConfig !== undefined)
+    .map(({ name }) => deadLetterTopicOf(groups.get(name) ?? noLayer) ?? `dlq.${name}`)
+}
+
+async function topicStates(
+  client: AdminClient,
+  topics: readonly (TopicDescription & TopicRole)[],
+  configs: RoleFacts['configs'],
+  withReplicationFactor: ReadonlySet<string>,
+): Promise<ResourceState['topics']> {
+  let reassignments: ReturnType<typeof listReassignments> | undefined
+  const listOnce = () => (reassignments ??= listReassignments(client))
+  const states = new Map<string, TopicState>()
+  for (const topic of topics) {
+    const { name } = topic
+    const replicationFactor = withReplicationFactor.has(name) ? await targetReplicationFactor(client, topic, listOnce) : undefined
+    states.set(name, { ...topic, config: configs.get(name) ?? noLayer, replicationFactor })
+  }
+  return states
+}
+
+/** A queue whose declaration omits `attempts` returns to the default, unless the brokers allow only fewer. */
+async function readDefaultAttempts(
+  client: AdminClient,
+  queues: readonly DeclaredQueue[],
+  groups: ResourceState['groups'],
+): Promise<number | undefined> {
+  const converging = queues.filter((it) => it.absent !== true && it.ifExists === undefined)
+  const attemptsOf = (name: string): number => Number(groups.get(name)?.get(queueKeys.attempts) ?? attemptsDefault)
+  const reverting = converging.find((it) => it.attempts === undefined && attemptsOf(it.name) !== attemptsDefault)
+  if (reverting === undefined) return undefined
+  return (await allowsDefaultAttempts(client, reverting.name)) ? attemptsDefault : undefined
+}
+
+async function readClusterConfig(client: AdminClient): Promise<ConfigLayer> {
+  return (await readConfigs(client, 'broker', [''])).get('') ?? noLayer
 }
 
 /** The probe needs AlterConfigs. Without that right, the validation of the step reports it. */
@@ -147,10 +181,13 @@ function readOtherGroups(client: AdminClient, names: readonly string[]): Promise
 }
 
 /** Without Describe on the cluster, only the controller's own checks protect a mirror. */
-async function readMirrors(client: AdminClient) {
-  if ((await client.version(apis.describeMirrors)) === undefined) return null
+async function readMirrors(client: AdminClient): Promise<Mirrors> {
+  if ((await client.version(apis.describeMirrors)) === undefined) return noMirrors
   const response = await client.toAny(apis.describeMirrors, { topics: null, includeEpochs: false, includeReplicas: false })
-  if (response.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-    check(response.errorCode, 'describe the mirrors', response.errorMessage)
-  return response
+  if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return noMirrors
+  check(response.errorCode, 'describe the mirrors', response.errorMessage)
+  return {
+    links: response.links.filter((it) => it.state !== 'stopped'),
+    mirrored: new Set(response.topics.filter((it) => it.state !== 'stopped').map((it) => it.name)),
+  }
 }

@@ -113,10 +113,10 @@ function topicEntries(state: ResourceState, omit: (what: string, names: readonly
   const reserved = new Set([...state.groups.keys()].flatMap((it) => [timerTopicOf(it), `dlq.${it}`]))
   const byOmission = grouped(
     [...state.topics.values()].filter((it) => it.owner === null || it.owner === 'mirror'),
-    ({ name, owner, isQueue }) => {
+    ({ name, owner, kind }) => {
       if (owner === 'mirror') return 'the topics of a mirror or a restore'
       if (reserved.has(name)) return 'the topics and queues whose name a file reserves for a part of another queue'
-      return isQueue && !state.groups.has(name) ? 'the queues on whose group this login lacks DescribeConfigs' : null
+      return kind === 'queue-with-unread-group' ? 'the queues on whose group this login lacks DescribeConfigs' : null
     },
   )
   for (const [what, own] of byOmission)
