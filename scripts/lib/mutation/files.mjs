@@ -34,6 +34,7 @@ export const testsByFile = {
   'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],
   'src/admin/queues/creation-plan.ts': ['src/admin/queues/creation-plan.test.ts'],
   'src/admin/resources/topic-roles.ts': ['src/admin/resources/topic-roles.test.ts'],
+  'src/admin/resources/queue-plan.ts': ['src/admin/resources/queue-plan.test.ts'],
 
   // Whether a host may be changed
   'src/cli/deploy/apply/host-obstacles.ts': ['src/cli/deploy/apply/host-obstacles.test.ts'],

@@ -1,24 +1,22 @@
 // The steps for topics and queues. No step recreates a topic, and only `absent` deletes one.
-import { deadLetterKeys, deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
+import { unreachable } from '../../base/assert.ts'
 import { noLayer } from '../../config/layers.ts'
 import { topicSynonyms } from '../../config/topic-configs.ts'
 import { matchesTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
-import { timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
-import { keepsRecords } from '../../protocol/queues/part-configs.ts'
+import { timersKey } from '../../protocol/queues/job-timers.ts'
 import { deletingKeys } from '../loss/setting-rules.ts'
 import { countTopicLoss } from '../loss/topic-loss.ts'
 import { createQueue } from '../queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../queues/delete-queue.ts'
-import { settingsOf } from '../queues/new-settings.ts'
-import { groupOptionKeys, queueKeys } from '../queues/queue.ts'
 import { awaitPartitions, createPartitions, createTopic, deleteTopic, type NewTopic, previewTopic } from '../topic-changes.ts'
 import { checkMayDelete } from './access-reader.ts'
 import type { DeclaredConfig, DeclaredQueue, DeclaredTopic } from './declared.ts'
 import { completed, difference, planConfig, type Subject } from './plan-settings.ts'
+import { type PartUpdate, planQueue, type QueuePlan } from './queue-plan.ts'
 import type { ResourceState, TopicState } from './read-state.ts'
-import type { Draft } from './step.ts'
+import type { Draft, Step } from './step.ts'
 
 export interface TopicPlanning {
   readonly draft: Draft
@@ -52,7 +50,7 @@ export function planTopics(planning: TopicPlanning, topics: readonly DeclaredTop
     if (owner === 'mirror') draft.refuse(it, `Topic ${name} belongs to a mirror or an unfinished restore. ${advice}, or after the restore.`)
   }
   for (const topic of topics) plan(topic, planTopic)
-  for (const queue of queues) plan(queue, planQueue)
+  for (const queue of queues) plan(queue, addQueueSteps)
 }
 
 function planTopic(planning: TopicPlanning, topic: DeclaredTopic): void {
@@ -138,106 +136,110 @@ function planExisting({ draft, changedDefaults }: TopicPlanning, subject: Subjec
   }
 }
 
-/** Its existing parts get their settings, and `createQueue` adds the missing ones. */
-function planQueue(planning: TopicPlanning, queue: DeclaredQueue): void {
+function addQueueSteps(planning: TopicPlanning, queue: DeclaredQueue): void {
   const { draft, state } = planning
-  const { name, place } = queue
-  const subject = { kind: 'queue', name, place } as const
-  const [topic, group = noLayer] = [state.topics.get(name), state.groups.get(name)]
-  const deadLetterTopic = deadLetterTopicOf(group)
-  if (queue.absent === true) {
-    if (deadLetterTopic !== null) planQueueRemoval(planning, subject)
-    else if (topic !== undefined) draft.refuse(queue, `Topic ${name} is not a queue. To delete it, list it under "topics".`)
-    return
+  const { name } = queue
+  const plan = planQueue(queue, { ...state, group: state.groups.get(name) ?? noLayer })
+  switch (plan.situation) {
+    case 'already-absent':
+      return
+    case 'not-a-queue':
+      return draft.refuse(queue, `Topic ${name} is not a queue. To delete it, list it under "topics".`)
+    case 'unwanted-timers':
+      return draft.refuse(queue, `Queue ${name} has job delays, and may hold delayed jobs. Remove "jobDelays".`)
+    case 'removal':
+      return void draft.steps.push(removalStep(subjectOf(queue), plan.topics, state.topics.get(name)?.id))
+    case 'new-queue':
+    case 'plain-topic':
+    case 'missing-topics':
+    case 'complete':
+      draft.warnings.push(...plan.warnings)
+      for (const update of plan.updates) addUpdateSteps(planning, queue, update)
+      return void draft.steps.push(...creationSteps(queue, plan))
+    default:
+      return unreachable(plan)
   }
-  // An empty or new queue has no records to count, but would lose its later jobs.
-  for (const { name: key, value } of keepsRecords)
-    if (queue.config?.has(key) === true && queue.config.get(key) !== value)
-      draft.warnings.push(
-        `Queue ${name} can lose unfinished jobs, because its ${key} is not ${value}. Remove the key, and use "keepFinished".`,
-      )
-  const converges = queue.ifExists === undefined
-  const wanted = settingsOf(queue, '', state.defaultAttempts ?? (Number(group.get(queueKeys.attempts)) || undefined), noLayer)
-  // A queue of Kafka or of an earlier release lacks some defaults, and its brokers may refuse them. A producer's topic has no settings.
-  const lacking = [...wanted.group, ...(topic?.config.size ? wanted.topic : [])].filter(
-    (it) => deadLetterTopic !== null && it.isDefault === true && !group.has(it.name) && !topic?.config.has(it.name),
-  )
-  const layerOf = (settings: typeof lacking) => new Map(settings.filter((it) => !lacking.includes(it)).map((it) => [it.name, it.value]))
-  const options = layerOf(wanted.group.filter((it) => groupOptionKeys.includes(it.name)))
-  const config = layerOf(wanted.topic)
-  if (converges && deadLetterTopic !== null) {
-    // A file cannot state these keys, so it must not revert an operator's choice.
-    const fixed = wanted.group.filter((it) => !groupOptionKeys.includes(it.name) && it.name !== deadLetterKeys.topicName)
-    const unusual = [...lacking, ...fixed.filter((it) => group.get(it.name) !== it.value)].map((it) => `${it.name}=${it.value}`)
-    if (unusual.length > 0)
-      draft.warnings.push(`Queue ${name} lacks the usual ${unusual.join(', ')}. To change that, use "odradek config set".`)
-  }
-  const dead = state.topics.get(deadLetterTopic ?? `dlq.${name}`)
-  if (converges && dead !== undefined && queue.deadLetterConfig !== undefined)
-    planExisting(
-      planning,
-      { kind: 'topic', name: dead.name, place },
-      { name: dead.name, place, ifExists: 'set', config: queue.deadLetterConfig },
-      dead,
-    )
-  if (converges && topic !== undefined) planExisting(planning, subject, { ...queue, config }, topic)
-  if (converges && group.size > 0) planConfig(draft, subject, { type: 'group', name }, group, completed(options, groupOptionKeys))
-  const hasTimers = state.topics.has(timerTopicOf(name))
-  if (topic !== undefined && deadLetterTopic !== null && state.topics.has(deadLetterTopic) && (hasTimers || queue.jobDelays !== true)) {
-    if (converges && queue.jobDelays === false && (hasTimers || group.has(timersPendingKey)))
-      draft.refuse(queue, `Queue ${name} has job delays, and may hold delayed jobs. Remove "jobDelays".`)
-    return
-  }
-  draft.steps.push({
-    ...subject,
-    action: topic === undefined ? 'create' : 'update',
-    phase: 'layout',
-    details:
-      topic === undefined
-        ? detailsOf(queue, new Map([...options, ...(queue.config ?? [])]))
-        : [
-            deadLetterTopic === null
-              ? 'the topic becomes a queue, which runs its records as jobs and then deletes them'
-              : 'add its missing topics',
-          ],
-    validate: async (client) => {
-      const { missing, warning } = await createQueue(client, queue, { validateOnly: true, converges })
-      const unsupported = missing.find((it) => converges && it.setting !== timersKey)
-      if (unsupported !== undefined)
-        throw new AdminError('INVALID_CONFIG', `Queue ${name} needs Odradek on every node. ${unsupported.message}`)
-      return [...missing.map((it) => it.message), ...(warning === undefined ? [] : [warning])]
-    },
-    ...(converges &&
-      topic !== undefined &&
-      deadLetterTopic === null && {
-        countLoss: (client: AdminClient) => countTopicLoss(client, [topic], { effect: 'The new queue runs and then deletes' }),
-      }),
-    run: (client) => createQueue(client, queue, { converges }),
-  })
 }
 
-function planQueueRemoval({ draft, state }: TopicPlanning, subject: Subject): void {
+function subjectOf({ name, place }: DeclaredQueue): Subject {
+  return { kind: 'queue', name, place }
+}
+
+function addUpdateSteps(planning: TopicPlanning, queue: DeclaredQueue, update: PartUpdate): void {
+  const { config } = update
+  switch (update.part) {
+    case 'dead-letter-topic': {
+      const named = { name: update.topic.name, place: queue.place }
+      return planExisting(planning, { kind: 'topic', ...named }, { ...named, ifExists: 'set', config }, update.topic)
+    }
+    case 'topic':
+      return planExisting(planning, subjectOf(queue), { ...queue, config }, update.topic)
+    case 'group': {
+      const own = planning.state.groups.get(queue.name) ?? noLayer
+      return void planConfig(planning.draft, subjectOf(queue), { type: 'group', name: queue.name }, own, config)
+    }
+    default:
+      return unreachable(update)
+  }
+}
+
+/** One call of `createQueue` adds all missing parts. */
+function creationSteps(queue: DeclaredQueue, plan: Extract<QueuePlan, { updates: unknown }>): Step[] {
+  const options = { converges: queue.ifExists === undefined }
+  const step = {
+    ...subjectOf(queue),
+    phase: 'layout',
+    validate: async (client: AdminClient) => {
+      const { missing, warning } = await createQueue(client, queue, { ...options, validateOnly: true })
+      // The next comparison would find the setting missing.
+      const unsupported = missing.find((it) => options.converges && it.setting !== timersKey)
+      if (unsupported !== undefined)
+        throw new AdminError('INVALID_CONFIG', `Queue ${queue.name} needs Odradek on every node. ${unsupported.message}`)
+      return [...missing.map((it) => it.message), ...(warning === undefined ? [] : [warning])]
+    },
+    run: (client: AdminClient) => createQueue(client, queue, options),
+  } as const
+  switch (plan.situation) {
+    case 'new-queue':
+      return [{ ...step, action: 'create', details: detailsOf(queue, new Map([...plan.options, ...(queue.config ?? [])])) }]
+    case 'plain-topic': {
+      const details = ['the topic becomes a queue, which runs its records as jobs and then deletes them']
+      const { consumed } = plan
+      if (consumed === null) return [{ ...step, action: 'update', details }]
+      const countLoss = (client: AdminClient) => countTopicLoss(client, [consumed], { effect: 'The new queue runs and then deletes' })
+      return [{ ...step, action: 'update', details, countLoss }]
+    }
+    case 'missing-topics':
+      return [{ ...step, action: 'update', details: ['add its missing topics'] }]
+    case 'complete':
+      return []
+    default:
+      return unreachable(plan)
+  }
+}
+
+function removalStep(subject: Subject, topics: readonly string[], topicId: string | undefined): Step {
   const { name } = subject
   const read = async (client: AdminClient) => {
     const deletion = await planQueueDeletion(client, name)
-    if (deletion.topics.some((it) => it.name === name && it.id !== state.topics.get(name)?.id))
+    if (deletion.topics.some((it) => it.name === name && it.id !== topicId))
       throw new AdminError('INVALID_CONFIG', `Cannot delete queue ${name}: another client has created it again since the plan.`)
     return deletion
   }
-  draft.steps.push({
+  return {
     ...subject,
     action: 'delete',
     phase: 'deletions',
-    details: [...state.topics.values()].filter((it) => it.name === name || it.queue === name).map((it) => `topic ${it.name}`),
+    details: topics.map((it) => `topic ${it}`),
     validate: async (client) => {
-      const { topics, warning } = await read(client)
-      for (const it of topics) await checkMayDelete(client, it.name)
-      return warning === undefined ? [] : [warning]
+      const deletion = await read(client)
+      for (const it of deletion.topics) await checkMayDelete(client, it.name)
+      return deletion.warning === undefined ? [] : [deletion.warning]
     },
     countLoss: async (client) => countTopicLoss(client, (await read(client)).topics),
     run: async (client) => deleteQueue(client, await read(client)),
     isRace: (_, error) => hasCode(error, 'RESOURCE_NOT_FOUND'),
-  })
+  }
 }
 
 function detailsOf({ partitions, replicationFactor }: DeclaredTopic, config: DeclaredConfig): string[] {
