@@ -35,7 +35,9 @@ function factsOf(cluster: Cluster): QueueFacts {
   const stateOf = (topic: string, own: Own): TopicState => {
     const described = { name: topic, id: topic, isInternal: false, partitions: [], replicationFactor: 1 }
     const isNamed = namesParts && partsIn(cluster).includes(topic)
-    return { ...described, config: new Map(Object.entries(own)), owner: null, kind: 'topic', ...(isNamed && { queue: name }) }
+    // The settings of a timer topic are read only if the brokers do not name it.
+    const config = new Map(isNamed && topic === 'jobs.timers' ? [] : Object.entries(own))
+    return { ...described, config, owner: null, kind: 'topic', ...(isNamed && { queue: name }) }
   }
   return {
     topics: new Map(Object.entries(cluster.topics).map(([topic, own]) => [topic, stateOf(topic, own)])),
@@ -95,6 +97,8 @@ const damages: readonly ((cluster: Cluster, random: Prng) => unknown)[] = [
   (it) => (it.group = {}),
   (it) => (it.group[deadLetterKeys.topicName] = ''),
   (it) => (it.topics[name] = {}),
+  (it) => (it.topics['jobs.timers'] = {}),
+  (it) => (it.group[timersPendingKey] = 'false'),
   (it) => (it.topics['other'] = { 'retention.ms': '9' }),
   (it) => Object.assign(it.topics[name] ?? {}, { 'retention.bytes': '9', 'segment.ms': '9' }),
   (it, random) => (it.group[random.pick([pausedKey, 'share.auto.offset.reset', ...groupOptionKeys])] = random.pick(['', '7', 'x'])),

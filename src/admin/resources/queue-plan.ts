@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts'
 import { deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
-import { timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { keepsRecords } from '../../protocol/queues/part-configs.ts'
 import { classifyParts, classifyTimers, type PartFacts } from '../queues/missing-parts.ts'
 import { type Setting, settingsOf } from '../queues/new-settings.ts'
@@ -123,8 +123,12 @@ function deadLetterNameOf(name: string, { group }: QueueFacts): string {
 }
 
 function timerTopicIn(name: string, { topics, group }: QueueFacts): PartFacts['timerTopic'] {
-  if (topics.has(timerTopicOf(name))) return 'exists'
-  return group.has(timersPendingKey) ? 'pending' : 'missing'
+  // The name alone proves nothing, because another application may have chosen it.
+  const topic = topics.get(timerTopicOf(name))
+  if (topic?.queue === name || topic?.config.has(timersKey) === true) return 'exists'
+  if (group.get(timersPendingKey) !== 'true') return 'missing'
+  // Stryker disable next-line StringLiteral: this plan treats every value other than 'exists' and 'missing' alike
+  return 'pending'
 }
 
 function wantedSettings(queue: DeclaredQueue, facts: QueueFacts): WantedSettings {

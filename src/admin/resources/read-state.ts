@@ -8,6 +8,7 @@ import { check, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigResource, describeConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { ownConfigs } from '../own-configs.ts'
 import { defaultAttempts } from '../queues/create-queue.ts'
 import { attemptsDefault } from '../queues/new-settings.ts'
@@ -61,7 +62,7 @@ export async function readState(client: AdminClient, resources: Resources | 'all
   const compared = await readConfigs(client, 'topic', scope.withConfig, { ignoreMissing: isAll })
   const { links, mirrored } = scope.needsMirrors ? await readMirrors(client) : noMirrors
   const groups = await readQueueGroups(client, queues, { listed, configs: compared })
-  const parts = comparedParts(queues, groups).filter((it) => existing.has(it))
+  const parts = comparedParts(queues, groups, listed).filter((it) => existing.has(it))
   const configs = new Map([...compared, ...(await readConfigs(client, 'topic', parts))])
   const classified = classifyTopics({ listed, configs, groups, mirrored })
   // An export omits a topic that was deleted between the two reads.
@@ -102,10 +103,14 @@ async function readQueueGroups(
 }
 
 /** The other topics of the queues whose settings a plan needs. */
-function comparedParts(queues: readonly DeclaredQueue[], groups: ResourceState['groups']): string[] {
-  return queues
+function comparedParts(queues: readonly DeclaredQueue[], groups: ResourceState['groups'], listed: readonly TopicDescription[]): string[] {
+  const deadLetterTopics = queues
     .filter((it) => it.deadLetterConfig !== undefined)
     .map(({ name }) => deadLetterTopicOf(groups.get(name) ?? noLayer) ?? `dlq.${name}`)
+  // Unless the brokers name it as a part, only its settings show whether a topic is a timer topic.
+  const named = new Set(listed.filter((it) => it.queue !== undefined).map((it) => it.name))
+  const timerTopics = queues.filter((it) => it.jobDelays !== undefined).map((it) => timerTopicOf(it.name))
+  return [...deadLetterTopics, ...timerTopics.filter((it) => !named.has(it))]
 }
 
 async function topicStates(

@@ -166,6 +166,14 @@ test('a queue keeps its pause and its dead-letter retention, and unusual setting
   assert.match(warnings.join(), /num.partition is unknown.*backoff.ms=30000, share.auto.offset.reset=earliest.*only replication factor 1/)
 })
 
+test("an unrelated topic with the timer topic's name neither fulfils nor contradicts jobDelays", async () => {
+  const { apply, plan } = await start()
+  await apply({ topics: [topic('jobs.timers')] })
+  await apply({ queues: [jobs] })
+  await assert.rejects(plan({ queues: [{ ...jobs, jobDelays: true }] }), /jobs.timers exists, and is no timer topic/)
+  assert.deepEqual((await plan({ queues: [{ ...jobs, jobDelays: false }] })).steps, [])
+})
+
 test("a queue's config cannot drop jobs or override an option in silence", async () => {
   const { plan } = await start()
   const { warnings } = await plan({ queues: [topic('jobs', { ...hour, 'retention.bytes': '-1' })] })
