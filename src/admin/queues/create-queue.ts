@@ -1,6 +1,6 @@
 // Creates a queue: reads its parts, lets the cluster validate the missing ones, and makes the changes that `creation-plan.ts` decides on.
 import { unreachable } from '../../base/assert.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
@@ -286,14 +286,19 @@ function checkShareGroups(name: string, features: readonly Feature[]): Feature {
   return share
 }
 
-/** Returns a broker's settings; none if the user may not describe them. */
-async function checkBrokers(client: AdminClient, name: string): Promise<ConfigLayer> {
-  const brokers = await liveBrokers(client)
+/** The settings of any one broker that affect a new queue; none if the user may not describe them. */
+export async function readBrokerSettings(client: AdminClient, brokers: readonly NodeId[]): Promise<ConfigLayer> {
   const keys = [deadLetterKeys.namePrefix, stateReplicasKey, transactionReplicasKey, attemptsMaxKey, 'message.max.bytes']
   const describe = (id: number) => describeConfigs(client, [{ type: 'broker', name: String(id) }], { keys, ignoreForbidden: true })
   // A broker that has just died is still listed.
   const described = await Promise.any(brokers.map(describe)).catch((error: AggregateError) => Promise.reject(error.errors[0] as Error))
-  const settings = new Map(described.flatMap((it) => it.configs).map((it) => [it.name, it.value ?? '']))
+  return new Map(described.flatMap((it) => it.configs).map((it) => [it.name, it.value ?? '']))
+}
+
+/** Returns a broker's settings. Rejects if too few brokers are live to store the state of share groups. */
+async function checkBrokers(client: AdminClient, name: string): Promise<ConfigLayer> {
+  const brokers = await liveBrokers(client)
+  const settings = await readBrokerSettings(client, brokers)
   const replicas = Number(settings.get(stateReplicasKey) ?? 1)
   if (replicas > brokers.length && (await client.metadata([SHARE_STATE_TOPIC])).topics[0]?.partitions.length === 0) {
     const reason = `${stateReplicasKey} is ${replicas}, but the cluster has ${counted(brokers.length, 'live broker')}`

@@ -42,6 +42,7 @@ function factsOf(cluster: Cluster): QueueFacts {
   return {
     topics: new Map(Object.entries(cluster.topics).map(([topic, own]) => [topic, stateOf(topic, own)])),
     group: new Map(Object.entries(cluster.group)),
+    broker: new Map([[deadLetterKeys.namePrefix, cluster.deadLetterTopic.slice(0, -name.length)]]),
     defaultAttempts: 10,
   }
 }
@@ -99,7 +100,7 @@ const damages: readonly ((cluster: Cluster, random: Prng) => unknown)[] = [
   (it) => (it.topics[name] = {}),
   (it) => (it.topics['jobs.timers'] = {}),
   (it) => (it.group[timersPendingKey] = 'false'),
-  (it) => (it.topics['other'] = { 'retention.ms': '9' }),
+  (it, random) => (it.topics[random.pick(['other', 'dlq.jobs'])] = { 'retention.ms': '9' }),
   (it) => Object.assign(it.topics[name] ?? {}, { 'retention.bytes': '9', 'segment.ms': '9' }),
   (it, random) => (it.group[random.pick([pausedKey, 'share.auto.offset.reset', ...groupOptionKeys])] = random.pick(['', '7', 'x'])),
 ]
@@ -167,7 +168,10 @@ test('a plan reaches the declared queue, changes nothing else, and names its los
   const met = new Set<string>()
   for (let seed = 1; seed <= 3_000; seed += 1) {
     const random = new Prng(seed)
-    const cluster = created(randomQueue(random), { namesParts: random.chance(0.5) })
+    const cluster = created(randomQueue(random), {
+      namesParts: random.chance(0.5),
+      deadLetterTopic: random.pick(['dlq.jobs', 'dead.jobs']),
+    })
     for (const damage of damages) if (random.chance(0.15)) damage(cluster, random)
     const queue = { ...randomQueue(random), absent: random.chance(0.2), ...(random.chance(0.2) && { ifExists: 'keep' as const }) }
     try {

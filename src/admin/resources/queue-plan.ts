@@ -13,7 +13,7 @@ import type { ConfigLayer } from '../../config/primitives.ts'
 import { timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { keepsRecords } from '../../protocol/queues/part-configs.ts'
 import { classifyParts, classifyTimers, type PartFacts } from '../queues/missing-parts.ts'
-import { type Setting, settingsOf } from '../queues/new-settings.ts'
+import { newDeadLetterTopicName, type Setting, settingsOf } from '../queues/new-settings.ts'
 import { groupOptionKeys, queueKeys } from '../queues/queue.ts'
 import type { DeclaredConfig, DeclaredQueue } from './declared.ts'
 import { completed } from './plan-settings.ts'
@@ -24,6 +24,8 @@ export interface QueueFacts {
   readonly topics: ReadonlyMap<string, TopicState>
   /** The own settings of the group with the queue's name. It is a queue's group if they name a dead-letter topic. */
   readonly group: ConfigLayer
+  /** A broker's settings, for the prefix of a new dead-letter topic. Without them, the default applies here as in `createQueue`. */
+  readonly broker: ConfigLayer
   /** The attempts of a queue whose declaration omits them. Undefined if it keeps its present ones. */
   readonly defaultAttempts: number | undefined
 }
@@ -118,8 +120,9 @@ function partsOf({ name, jobDelays }: DeclaredQueue, facts: QueueFacts): PartFac
   }
 }
 
-function deadLetterNameOf(name: string, { group }: QueueFacts): string {
-  return deadLetterTopicOf(group) ?? `dlq.${name}`
+/** The dead-letter topic that the queue has, or that `createQueue` would give it. */
+export function deadLetterNameOf(name: string, { group, broker }: Pick<QueueFacts, 'group' | 'broker'>): string {
+  return deadLetterTopicOf(group) ?? newDeadLetterTopicName(name, broker)
 }
 
 function timerTopicIn(name: string, { topics, group }: QueueFacts): PartFacts['timerTopic'] {

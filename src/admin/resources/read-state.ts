@@ -9,14 +9,16 @@ import { type ConfigResource, describeConfigs } from '../../network/client/confi
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { liveBrokers } from '../broker-settings.ts'
 import { ownConfigs } from '../own-configs.ts'
-import { defaultAttempts } from '../queues/create-queue.ts'
+import { defaultAttempts, readBrokerSettings } from '../queues/create-queue.ts'
 import { attemptsDefault } from '../queues/new-settings.ts'
 import { queueKeys, Settings } from '../queues/queue.ts'
 import { type EntityQuotas, listQuotas } from '../quotas.ts'
 import { listReassignments, targetReplicationFactor } from '../rebalance/reassignments.ts'
 import { listTopics, type TopicDescription } from '../topics.ts'
 import type { DeclaredQueue, Resources } from './declared.ts'
+import { deadLetterNameOf } from './queue-plan.ts'
 import { classifyTopics, possibleQueues, type RoleFacts, type TopicRole } from './topic-roles.ts'
 
 export interface TopicState extends TopicDescription, TopicRole {
@@ -31,6 +33,8 @@ export interface ResourceState {
   readonly groups: ReadonlyMap<string, ConfigLayer>
   /** The mirrors that still copy new topics. */
   readonly links: readonly Pick<MirrorLink, 'name' | 'topics' | 'excludedTopics'>[]
+  /** A broker's settings for new queues. Empty if the plan does not need them, or if the caller may not read them. */
+  readonly broker: ConfigLayer
   /** Undefined if each queue without the option keeps its attempts. */
   readonly defaultAttempts: number | undefined
   readonly cluster: ConfigLayer
@@ -62,7 +66,8 @@ export async function readState(client: AdminClient, resources: Resources | 'all
   const compared = await readConfigs(client, 'topic', scope.withConfig, { ignoreMissing: isAll })
   const { links, mirrored } = scope.needsMirrors ? await readMirrors(client) : noMirrors
   const groups = await readQueueGroups(client, queues, { listed, configs: compared })
-  const parts = comparedParts(queues, groups, listed).filter((it) => existing.has(it))
+  const broker = needsDeadLetterPrefix(queues, groups) ? await readBrokerSettings(client, await liveBrokers(client)) : noLayer
+  const parts = comparedParts(queues, { groups, broker }, listed).filter((it) => existing.has(it))
   const configs = new Map([...compared, ...(await readConfigs(client, 'topic', parts))])
   const classified = classifyTopics({ listed, configs, groups, mirrored })
   // An export omits a topic that was deleted between the two reads.
@@ -71,6 +76,7 @@ export async function readState(client: AdminClient, resources: Resources | 'all
     topics: await topicStates(client, topics, configs, scope.withReplicationFactor),
     groups,
     links,
+    broker,
     defaultAttempts: await readDefaultAttempts(client, queues, groups),
     cluster: cluster === undefined ? noLayer : await readClusterConfig(client),
     quotas: quotas.length > 0 ? await listQuotas(client, {}) : [],
@@ -102,11 +108,20 @@ async function readQueueGroups(
   return groups
 }
 
+/** The file states settings for a dead-letter topic that no group names yet. */
+function needsDeadLetterPrefix(queues: readonly DeclaredQueue[], groups: ResourceState['groups']): boolean {
+  return queues.some((it) => it.deadLetterConfig !== undefined && deadLetterTopicOf(groups.get(it.name) ?? noLayer) === null)
+}
+
 /** The other topics of the queues whose settings a plan needs. */
-function comparedParts(queues: readonly DeclaredQueue[], groups: ResourceState['groups'], listed: readonly TopicDescription[]): string[] {
+function comparedParts(
+  queues: readonly DeclaredQueue[],
+  { groups, broker }: Pick<ResourceState, 'groups' | 'broker'>,
+  listed: readonly TopicDescription[],
+): string[] {
   const deadLetterTopics = queues
     .filter((it) => it.deadLetterConfig !== undefined)
-    .map(({ name }) => deadLetterTopicOf(groups.get(name) ?? noLayer) ?? `dlq.${name}`)
+    .map(({ name }) => deadLetterNameOf(name, { group: groups.get(name) ?? noLayer, broker }))
   // Unless the brokers name it as a part, only its settings show whether a topic is a timer topic.
   const named = new Set(listed.filter((it) => it.queue !== undefined).map((it) => it.name))
   const timerTopics = queues.filter((it) => it.jobDelays !== undefined).map((it) => timerTopicOf(it.name))

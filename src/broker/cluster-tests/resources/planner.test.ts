@@ -174,6 +174,13 @@ test("an unrelated topic with the timer topic's name neither fulfils nor contrad
   assert.deepEqual((await plan({ queues: [{ ...jobs, jobDelays: false }] })).steps, [])
 })
 
+test("a new queue's deadLetterConfig goes to the topic with the brokers' prefix", async () => {
+  const { apply, configOf } = await start({ properties: { [deadLetterKeys.namePrefix]: 'dead.' } })
+  await apply({ topics: [topic('dlq.jobs'), topic('dead.jobs', { [deadLetterKeys.topicEnable]: 'true' })] })
+  await apply({ queues: [{ ...jobs, deadLetterConfig: layer(hour) }] })
+  assert.deepEqual([configOf('dlq.jobs'), configOf('dead.jobs')['retention.ms']], [{}, hour['retention.ms']])
+})
+
 test("a queue's config cannot drop jobs or override an option in silence", async () => {
   const { plan } = await start()
   const { warnings } = await plan({ queues: [topic('jobs', { ...hour, 'retention.bytes': '-1' })] })
