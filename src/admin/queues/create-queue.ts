@@ -51,6 +51,8 @@ interface CreationOptions {
   readonly validateOnly?: boolean | undefined
   /** The caller itself changes the settings and partitions of an existing topic, and the options of an existing group. */
   readonly converges?: boolean
+  /** Rejects with TOPIC_ALREADY_EXISTS if the queue's topic exists. */
+  readonly expectsNoTopic?: boolean
 }
 
 type ExistingParts = Pick<CreationFacts, 'topic' | 'group' | 'deadLetterTopicName' | 'deadLetterTopic'>
@@ -92,12 +94,14 @@ export async function createQueue(client: AdminClient, queue: NewQueue, options:
 async function attemptCreation(
   client: AdminClient,
   queue: NewQueue,
-  { validateOnly = false, converges = false }: CreationOptions,
+  { validateOnly = false, converges = false, expectsNoTopic = false }: CreationOptions,
 ): Promise<CreatedQueue> {
   const { name } = queue
-  const { facts, topics, unsupported, warning } = await gatherFacts(client, queue, converges)
+  const { facts, topics, unsupported, warning } = await gatherFacts(client, queue, { converges, expectsNoTopic })
   const plan = planCreation(facts)
   switch (plan.situation) {
+    case 'topic-appeared':
+      throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot create queue ${name}: another client has created its topic since the plan.`)
     case 'other-settings':
     case 'unwanted-timers':
     case 'timer-name-taken':
@@ -126,7 +130,7 @@ async function attemptCreation(
 }
 
 /** Changes nothing. Rejects if the cluster cannot have this queue, whichever parts exist. */
-async function gatherFacts(client: AdminClient, queue: NewQueue, converges: boolean) {
+async function gatherFacts(client: AdminClient, queue: NewQueue, caller: Pick<CreationFacts, 'converges' | 'expectsNoTopic'>) {
   const { name } = queue
   if ((queue.backoffMs ?? 0) > (queue.maxBackoffMs ?? Infinity)) throw refusal(name, 'the back-off is longer than its maximum')
   const share = checkShareGroups(name, await listFeatures(client))
@@ -139,7 +143,7 @@ async function gatherFacts(client: AdminClient, queue: NewQueue, converges: bool
 
   const topics = newTopics(queue, parts, wanted)
   const timerTopic = await lookUpTimerTopic(client, name)
-  const found = { ...parts, queue, converges, wanted, hasTimerTopic: timerTopic !== null && timerTopic !== 'forbidden' }
+  const found = { ...parts, ...caller, queue, wanted, hasTimerTopic: timerTopic !== null && timerTopic !== 'forbidden' }
   const timerSupport = lacksTimers(found) ? await checkTimerSupport(client, queue, topics['timer-topic'], broker) : null
   const warning = parts.topic === null ? await inheritedJobsWarning(client, name, timerTopic) : null
   return { facts: { ...found, timerSupport }, topics, unsupported, warning }

@@ -31,6 +31,7 @@ interface Cluster {
 
 interface Request extends NewQueue {
   readonly converges?: boolean
+  readonly expectsNoTopic?: boolean
 }
 
 const name = 'jobs'
@@ -61,6 +62,7 @@ function factsOf(cluster: Cluster, queue: Request): CreationFacts {
   const found = {
     queue,
     converges: queue.converges === true,
+    expectsNoTopic: queue.expectsNoTopic === true,
     deadLetterTopicName: 'dlq.jobs',
     wanted: settingsOf(queue, 'dlq.jobs', 10, new Map()),
     topic: topicOf(name),
@@ -183,6 +185,10 @@ function checkTimers(before: Cluster, after: Cluster, { jobDelays }: Request, { 
 /** Returns the names of the situations that it has met. */
 function checkPlan(before: Cluster, queue: Request): string[] {
   const plan = planCreation(factsOf(before, queue))
+  // A caller that has not seen the topic never gets a queue with its records.
+  const unaware = planCreation(factsOf(before, { ...queue, expectsNoTopic: true }))
+  assert.deepEqual(unaware, name in before.topics ? { situation: 'topic-appeared' } : plan)
+  assert.ok(plan.situation !== 'topic-appeared')
   if (plan.situation !== 'compatible') {
     checkRefusal(before, queue, plan)
     return [plan.situation]

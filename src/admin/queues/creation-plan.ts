@@ -37,6 +37,8 @@ export interface CreationFacts {
   readonly queue: Pick<NewQueue, 'name' | 'partitions' | 'replicationFactor' | 'jobDelays'>
   /** The caller applies a resource file, and itself brings the existing topics and the group's options in line with it. */
   readonly converges: boolean
+  /** Such a caller has planned without the queue's topic, so it has neither compared that topic's settings nor counted its records. */
+  readonly expectsNoTopic: boolean
   readonly deadLetterTopicName: string
   /** The settings that the request gives each part, without those that the cluster does not support. */
   readonly wanted: Readonly<Record<'topic' | 'group' | 'dead', readonly Setting[]>>
@@ -65,6 +67,8 @@ export type TimerOutcome =
   | { readonly kind: 'omitted'; readonly reason: string }
 
 export type CreationPlan =
+  /** Another client has created the queue's topic since the caller's own plan. The caller must plan again. */
+  | { readonly situation: 'topic-appeared' }
   /** An existing part has other settings or counts than the request. */
   | { readonly situation: 'other-settings'; readonly reason: string }
   /** The user declines job delays, but the queue has them. */
@@ -77,6 +81,8 @@ export type CreationPlan =
 type FoundParts = Omit<CreationFacts, 'timerSupport'>
 
 export function planCreation(facts: CreationFacts): CreationPlan {
+  if (facts.expectsNoTopic && facts.topic !== null) return { situation: 'topic-appeared' }
+
   const differences = [...topicDifferences(facts), ...groupDifferences(facts), ...deadLetterDifferences(facts)]
   if (differences.length > 0)
     return { situation: 'other-settings', reason: `it exists in part or whole, with other settings. ${differences.join(' ')}` }

@@ -185,14 +185,15 @@ function addUpdateSteps(planning: TopicPlanning, queue: DeclaredQueue, update: P
 
 /** One call of `createQueue` adds all missing parts. */
 function creationSteps(queue: DeclaredQueue, plan: Extract<QueuePlan, { updates: unknown }>): Step[] {
-  const options = { converges: queue.ifExists === undefined }
+  const converges = queue.ifExists === undefined
+  const options = { converges, expectsNoTopic: converges && plan.situation === 'new-queue' }
   const step = {
     ...subjectOf(queue),
     phase: 'layout',
     validate: async (client: AdminClient) => {
       const { missing, warning } = await createQueue(client, queue, { ...options, validateOnly: true })
       // The next comparison would find the setting missing.
-      const unsupported = missing.find((it) => options.converges && it.setting !== timersKey)
+      const unsupported = missing.find((it) => converges && it.setting !== timersKey)
       if (unsupported !== undefined)
         throw new AdminError('INVALID_CONFIG', `Queue ${queue.name} needs Odradek on every node. ${unsupported.message}`)
       return [...missing.map((it) => it.message), ...(warning === undefined ? [] : [warning])]

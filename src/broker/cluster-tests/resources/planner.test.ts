@@ -115,6 +115,15 @@ test('a topic that a producer creates after the plan fails a confirmed plan, and
   assert.deepEqual([steps.map((it) => it.action), configOf('b')], [['update'], hour])
 })
 
+test('a topic that appears after the plan for a new queue does not become that queue', async () => {
+  const { world, admin, apply, plan, produce } = await start()
+  const confirmed = await plan({ queues: [jobs] })
+  await world.run(createTopic(admin, jobs))
+  await produce('jobs')
+  await assert.rejects(world.run(executePlan(admin, confirmed)), /still differs.*the topic becomes a queue/)
+  await assert.rejects(apply({ queues: [jobs] }), /runs and then deletes.*1 record.*--allow-loss/)
+})
+
 test('two runs at once succeed, also with a lagging broker', async () => {
   let lagMs = 0
   const { world, plan } = await start({ nodes: 2, controllers: 1, metadataDelayMs: (id) => (id === 1 ? lagMs : 0) })
