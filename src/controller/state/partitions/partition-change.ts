@@ -213,7 +213,7 @@ function isAllNull(lists: EligibleChange | ReplicaChange): boolean {
 
 /**
  * Returns the target state, with the reassignment completed if possible. All adding replicas must be in sync, and the remaining ISR must
- * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
+ * reach min ISR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
  */
 function completed(partition: PartitionImage, target: PartitionTarget, context: ChangeContext): Goal {
   const wanted = withHostMovesCompleted(partition, target, context)
@@ -228,8 +228,8 @@ function completed(partition: PartitionImage, target: PartitionTarget, context: 
   if (target.awaitsLeader === true && goal.removing.includes(partition.leader)) return goal
   const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
   const replicas = goal.replicas.filter((replica) => !goal.removing.includes(replica))
-  const enough = Math.min(context.minIsr, replicas.length, goal.isr.length + goal.elr.length)
-  if (isr.length === 0 || isr.length < enough) return goal
+  if (isr.length === 0 || !canCommit(isr, replicas, context)) return goal
+  if (target.mostComplete !== undefined || needsLogComparison(partition)) return goal
   if (!goal.adding.every((replica) => isr.includes(replica))) return goal
   const after = { replicas, isr, adding: [], removing: [] }
   return { ...after, elr: eligible(partition, after, target, context) }
