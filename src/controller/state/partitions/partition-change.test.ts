@@ -77,3 +77,11 @@ test('a reassignment removes no replica whose log may be the most complete one',
     assert.deepEqual([leader, replicas], [1, moving.replicas])
   }
 })
+
+test('a stored ISR member that is not a replica leaves the ISR, and never leads (KAFKA-9672)', () => {
+  const stored = partitionWith({ isr: [9, 1, 2] })
+  const { leader, isr } = changed(stored, {})
+  assert.deepEqual([leader, isr], [1, [1, 2]])
+  const alone = changed(partitionWith({ isr: [9] }), {}, { elrEnabled: false })
+  assert.deepEqual([alone.leader, alone.isr], [NO_NODE, [9]])
+})

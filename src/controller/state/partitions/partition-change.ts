@@ -152,7 +152,7 @@ export function partitionChange(
     throw new AssertionError(`an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
   if (elected.leader !== NO_NODE && !isr.includes(elected.leader))
     throw new AssertionError(`leader ${elected.leader} outside the ISR ${isr.join()}`)
-  if (isr.some((replica) => !goal.replicas.includes(replica)))
+  if (isr !== partition.isr && isr.some((replica) => !goal.replicas.includes(replica)))
     throw new AssertionError(`ISR ${isr.join()} outside the replicas ${goal.replicas.join()}`)
   const isNoOp = change.isr === null && !namesLeader && change.leaderRecoveryState === -1 && isAllNull(eligibles) && isAllNull(replicas)
   if (isNoOp && keepsAll(partition.lastIsr, lastIsr)) return null
@@ -240,9 +240,10 @@ function completed(partition: PartitionImage, target: PartitionTarget, context: 
  * longer adding, so a cancellation keeps it. Two that were in the ISR before their host was declared stay until the reassignment completes.
  */
 function withHostMovesCompleted(partition: PartitionImage, target: PartitionTarget, { hostOf }: ChangeContext): Omit<Goal, 'elr'> {
+  const replicas = target.replicas ?? partition.replicas
   const requested = {
-    replicas: target.replicas ?? partition.replicas,
-    isr: target.isr ?? partition.isr,
+    replicas,
+    isr: (target.isr ?? partition.isr).filter((replica) => replicas.includes(replica)),
     adding: target.adding ?? partition.addingReplicas,
     removing: target.removing ?? partition.removingReplicas,
   }
