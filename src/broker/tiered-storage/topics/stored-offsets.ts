@@ -17,8 +17,8 @@ export interface OffsetsReading {
   readonly topicUncleanEpochs: OffsetLosses['topicUncleanEpochs']
   /** Every coordinator responded. */
   readonly isComplete: boolean
-  /** `absent` of the previous result. A deletion needs two readings, because this broker may learn late of an election. */
-  readonly absentBefore: ReadonlySet<string>
+  /** `unconfirmed` of the previous result. A rewind or a deletion needs two readings, because this broker may learn late of an election. */
+  readonly unconfirmedBefore: ReadonlyMap<string, number>
   readonly readAt: Timestamp
   readonly retentionMs: Millis
 }
@@ -35,7 +35,7 @@ export function nextOffsets(before: StoredOffsets | null, reading: OffsetsReadin
   const live = byKey(reading.offsets.map(({ group, partition, offset, metadata }) => ({ group, partition, offset, metadata })))
   const lost = byKey(lostOffsets.filter((it) => readAt - it.lostAt < reading.retentionMs && live.get(keyOf(it))?.offset !== it.offset))
   const next = new Map(live)
-  const absent = new Set<string>()
+  const unconfirmed = new Map<string, number>()
   const newlyLost = new Set<string>()
   const coordinatorOf = ({ group }: Entry): number => partitionOfKey(group, source.uncleanEpochs.length)
   const mayBeLost = (entry: Entry): boolean => {
@@ -62,9 +62,9 @@ export function nextOffsets(before: StoredOffsets | null, reading: OffsetsReadin
       if (offset > stored.offset) continue
       next.set(key, stored)
       newlyLost.add(stored.group)
-    } else if (offset === NO_OFFSET && !reading.absentBefore.has(key)) {
+    } else if (offset < stored.offset && offset < (reading.unconfirmedBefore.get(key) ?? Infinity)) {
       next.set(key, stored)
-      absent.add(key)
+      unconfirmed.set(key, offset)
     } else if (offset === NO_OFFSET) lost.delete(key)
   }
   return {
@@ -73,7 +73,7 @@ export function nextOffsets(before: StoredOffsets | null, reading: OffsetsReadin
       ? { ...source, topicUncleanEpochs: reading.topicUncleanEpochs }
       : { offsetsTopicId, uncleanEpochs, topicUncleanEpochs }),
     lostOffsets: sorted(lost),
-    absent,
+    unconfirmed,
     newlyLost: [...newlyLost],
   }
 }

@@ -1,6 +1,6 @@
 import { grouped } from '../../../base/grouped.ts'
 import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
-import { type Millis, NO_OFFSET, type Timestamp } from '../../../base/units.ts'
+import { type Millis, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
 import {
   decodeTopicObject,
@@ -37,7 +37,7 @@ interface Stored {
   /** `topic.json` has this version. */
   readonly isCurrent: boolean
   readonly versionKeys: readonly string[]
-  readonly absent: ReadonlySet<string>
+  readonly unconfirmed: ReadonlyMap<string, Offset>
 }
 
 export interface CommittedOffsets {
@@ -115,12 +115,12 @@ export class TopicObjectWriter {
     const path = topicFolder(identity.clusterId, folder)
     const stored = await this.storedIn(path)
     const before = stored.object
-    const { absent, newlyLost, ...groups } = nextOffsets(before, {
+    const { unconfirmed, newlyLost, ...groups } = nextOffsets(before, {
       ...offsets,
       offsets: offsets.byTopic.get(name) ?? [],
       topicUncleanEpochs: topic.partitions.map((it) => it?.uncleanEpoch ?? -1),
       isComplete: offsets.problem === null,
-      absentBefore: stored.absent,
+      unconfirmedBefore: stored.unconfirmed,
       retentionMs: view.config.offsetsRetentionMs,
     })
     const object: TopicObject = {
@@ -137,7 +137,7 @@ export class TopicObjectWriter {
     else this.losses.set(topic.id, loss)
     const bytes = encodeTopicObject(object)
     if (before !== null && stored.isCurrent && bytes.equals(encodeTopicObject({ ...before, writtenAt: object.writtenAt })))
-      return void this.stored.set(path, { ...stored, absent })
+      return void this.stored.set(path, { ...stored, unconfirmed })
     // A failed write leaves the stored objects unknown.
     this.stored.delete(path)
     const versionKey = topicVersionKey(path, object.writtenAt)
@@ -147,7 +147,7 @@ export class TopicObjectWriter {
       ports.log.write('warn', 'remote-group-offsets-kept', `${loss.problem} One of the groups is ${newlyLost[0]}.`)
     const versionKeys = [...stored.versionKeys.filter((it) => it !== versionKey), versionKey]
     if (versionKeys.length > versionsKept) await this.store.delete(versionKeys.slice(0, -versionsKept))
-    this.stored.set(path, { object, isCurrent: true, versionKeys: versionKeys.slice(-versionsKept), absent })
+    this.stored.set(path, { object, isCurrent: true, versionKeys: versionKeys.slice(-versionsKept), unconfirmed })
   }
 
   /** A group without an offset may skip records. One with an older offset only repeats some, and may have been rewound on purpose. */
@@ -184,7 +184,7 @@ export class TopicObjectWriter {
     const versionKeys = (await this.store.list(topicVersionsFolder(folder))).objects.map((it) => it.key)
     const latest = await this.load(topicObjectKey(folder))
     const object = await newestTopicObject(latest, versionKeys, (key) => this.load(key))
-    return { object, isCurrent: object === latest, versionKeys, absent: new Set() }
+    return { object, isCurrent: object === latest, versionKeys, unconfirmed: new Map() }
   }
 
   /** Null if the object is missing or unreadable. */
