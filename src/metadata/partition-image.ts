@@ -43,7 +43,7 @@ export function uncleanEpochTag(epoch: Epoch, lossyEpoch = epoch): Tagged {
 /** LeaderRecoveryState. A partition is RECOVERING from an unclean election until the leader reports that it has recovered. */
 export const RECOVERED = 0
 export const RECOVERING = 1
-const NO_RECOVERY_STATE_CHANGE = -1
+export const NO_RECOVERY_STATE_CHANGE = -1
 /** The value of PartitionChangeRecord.leader that keeps the leader and its epoch. */
 export const NO_LEADER_CHANGE = -2
 

@@ -9,6 +9,10 @@ export const testsByFile = {
   'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/unclean-recovery.test.ts'],
 
   // Who is in the ISR, and who may lead
+  'src/controller/state/partitions/partition-change.ts': ['src/controller/state/partitions/partition-change.test.ts'],
+  'src/controller/state/partitions/next-assignment.ts': ['src/controller/state/partitions/partition-change.test.ts'],
+  'src/controller/state/partitions/leader-election.ts': ['src/controller/state/partitions/partition-change.test.ts'],
+  'src/controller/state/partitions/complete-replicas.ts': ['src/controller/state/partitions/partition-change.test.ts'],
   'src/broker/replication/follower-progress.ts': ['src/broker/replication/follower-progress.test.ts'],
   'src/broker/replication/truncation.ts': ['src/broker/replication/truncation.test.ts'],
 

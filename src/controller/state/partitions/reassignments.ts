@@ -17,7 +17,7 @@ type ListResponse = ControllerResponse<'listPartitionReassignments'>
 
 /**
  * AlterPartitionReassignments (45) v0–1 (KIP-455). During a reassignment the replica list is the target replicas followed by the removing
- * ones. The AlterPartition that brings the last adding replica into the ISR completes it (partition-change.ts).
+ * ones. The AlterPartition that brings the last adding replica into the ISR completes it (next-assignment.ts).
  */
 export function alterPartitionReassignments(state: ControllerState, request: AlterRequest, out: RecordBatch): AlterResponse {
   const seen = new Set<string>()

@@ -5,6 +5,11 @@ const replication = (seeds, overrides) => ({ simulation: 'replication', seeds, .
 const losses = { isLossy: true, crashes: 0.2, minIsr: 2, brokers: 3, produceEveryMs: 10 }
 
 const change = 'controller/state/partitions/partition-change.ts'
+const election = 'controller/state/partitions/leader-election.ts'
+const lists = 'controller/state/partitions/complete-replicas.ts'
+
+/** The detectors must notice the loss itself. */
+const withoutAssertion = { file: change, find: 'if (problem !== null)', replace: 'if (false)' }
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const eligibleMutants = [
@@ -26,7 +31,7 @@ export const eligibleMutants = [
     name: 'a replica that lost records leaves the ISR but stays in the ELR',
     history: 'KIP-966: the ELR may contain only replicas that lost nothing',
     rule: 'REP-11',
-    edits: [{ file: change, find: ' && !isr.includes(replica) && !lossy.includes(replica)', replace: ' && !isr.includes(replica)' }],
+    edits: [{ file: lists, find: ' && !losesData(target, id)', replace: '' }, withoutAssertion],
     detectors: [replication(200), replication(500, losses)],
   },
   {
@@ -35,10 +40,10 @@ export const eligibleMutants = [
     rule: 'REP-11',
     edits: [
       {
-        file: change,
-        find: 'uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)',
+        file: election,
+        find: 'if (facts.replicas.length > 1) return awaitsReplica',
         replace:
-          'uncleanLeader(partition, goal, election, context) : goal.isr.length + goal.elr.length === 0 && context.isActive(partition.lastKnownElr[0]) ? partition.lastKnownElr[0] : soleReplica(goal, context)',
+          "if (facts.replicas.length > 1) return cluster.isActive(facts.lastKnownElr[0]) ? { situation: 'out-of-sync-replica', leader: facts.lastKnownElr[0] } : awaitsReplica",
       },
     ],
     detectors: [{ test: 'controller/state/partitions/eligible-leaders.test.ts' }, { test: 'controller/state/simulation.test.ts' }],
@@ -48,12 +53,8 @@ export const eligibleMutants = [
     history: 'KIP-966: it lacks the records that were acknowledged after it left the ISR',
     rule: 'REP-11',
     edits: [
-      {
-        file: change,
-        find: 'if (!context.elrEnabled || canCommit(isr, replicas, context) ||',
-        replace: 'if (!context.elrEnabled ||',
-      },
-      { file: change, find: 'elected.unclean || canCommit(isr, goal.replicas, context)', replace: 'elected.unclean' },
+      { file: lists, find: '!context.elrEnabled || canCommit(isr, replicas, context.minIsr)', replace: '!context.elrEnabled' },
+      withoutAssertion,
     ],
     detectors: [replication(200)],
   },
@@ -63,9 +64,9 @@ export const eligibleMutants = [
     rule: 'REP-15',
     edits: [
       {
-        file: change,
-        find: 'new Set([...partition.eligibleLeaderReplicas, ...partition.isr])',
-        replace: 'new Set(partition.eligibleLeaderReplicas)',
+        file: lists,
+        find: 'distinct([...partition.eligibleLeaderReplicas, ...partition.isr])',
+        replace: 'partition.eligibleLeaderReplicas',
       },
     ],
     detectors: [{ test: 'controller/state/partitions/eligible-leaders.test.ts' }],

@@ -12,7 +12,7 @@ export const repairMutants = [
     name: 'a move drops the old replica before the new one is in sync',
     history: 'Balancing would leave healthy partitions with two copies',
     rule: 'MOVE-1',
-    ...edit('partitions/partition-change.ts', 'if (!goal.adding.every((replica) => isr.includes(replica))) return goal', ''),
+    ...edit('partitions/next-assignment.ts', "if (!ongoing.adding.every((id) => isr.includes(id))) return 'copying'", ''),
   },
   {
     name: 'a move ignores the repair delay',

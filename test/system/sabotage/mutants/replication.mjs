@@ -343,9 +343,11 @@ export const replicationMutants = [
     edits: [
       {
         file: 'controller/state/partitions/partition-change.ts',
-        find: 'const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)',
-        replace: 'const isValid = canLead',
+        find: 'if (isr.length > 0) return { leader,',
+        replace: 'if (isr.includes(leader)) return { leader,',
       },
+      { file: 'controller/state/partitions/partition-change.ts', find: 'if (problem !== null)', replace: 'if (false)' },
+      { file: 'controller/state/partitions/leader-election.ts', find: 'facts.candidates.includes(id) && ', replace: '' },
     ],
     detectors: [replication(100)],
   },
