@@ -1,15 +1,21 @@
-// Decides which group offsets a topic object gets. Pure.
+// Decides which group offsets a topic object gets, from its stored offsets and a new reading of the cluster's offsets. Pure.
 //
-// A lower or missing offset is a rewind or a deletion, unless the group's partition of __consumer_offsets has had an unclean election since
-// the offset was stored. The offset is then lost: it stays in `groupOffsets` until the group commits again, and in `lostOffsets` until
-// the group has it back. Both end after the retention of offsets.
-import { type Millis, NO_EPOCH, NO_OFFSET, type Timestamp } from '../../../base/units.ts'
+// Promise: a stored offset is lowered or dropped only because its group was rewound or deleted, never because `__consumer_offsets` lost
+// records. This holds through unavailable coordinators and restarts, if this broker learns of an unclean election at most one reading late.
+//
+// A lost offset stays in `groupOffsets` until the group commits again, and in `lostOffsets` until the group has it back. Both end after the
+// retention of offsets, by the wall clock. A rewind or a deletion next to an unclean election looks like a loss, and is treated as one.
+import { assert, unreachable } from '../../../base/assert.ts'
+import { type Epoch, type Millis, NO_EPOCH, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import type { OffsetLosses, TopicObject } from '../../../log/remote/topic-object.ts'
 import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 
 type Entry = TopicObject['groupOffsets'][number]
+type LostEntry = OffsetLosses['lostOffsets'][number]
 export type OffsetsSource = Pick<OffsetLosses, 'offsetsTopicId' | 'uncleanEpochs'>
 export type StoredOffsets = Pick<TopicObject, 'groupOffsets' | keyof OffsetLosses>
+/** The unclean elections that the stored offsets already take into account. */
+type Elections = Omit<OffsetLosses, 'lostOffsets'>
 
 export interface OffsetsReading {
   readonly offsets: readonly Entry[]
@@ -17,65 +23,174 @@ export interface OffsetsReading {
   readonly topicUncleanEpochs: OffsetLosses['topicUncleanEpochs']
   /** Every coordinator responded. */
   readonly isComplete: boolean
-  /** `unconfirmed` of the previous result. A rewind or a deletion needs two readings, because this broker may learn late of an election. */
-  readonly unconfirmedBefore: ReadonlyMap<string, number>
+  /** `unconfirmed` of the previous result. Empty after a restart. */
+  readonly unconfirmedBefore: ReadonlyMap<string, Offset>
   readonly readAt: Timestamp
   readonly retentionMs: Millis
 }
 
-export function nextOffsets(before: StoredOffsets | null, reading: OffsetsReading) {
-  const { source, isComplete, readAt } = reading
-  const {
-    offsetsTopicId = source.offsetsTopicId,
-    uncleanEpochs = [],
-    topicUncleanEpochs = [],
-    groupOffsets = [],
-    lostOffsets = [],
-  } = before ?? {}
+export interface NextOffsets extends OffsetLosses {
+  readonly groupOffsets: readonly Entry[]
+  /** The lower offsets that this reading has seen first; NO_OFFSET for a missing one. They are not stored. */
+  readonly unconfirmed: ReadonlyMap<string, Offset>
+  /** The groups for which this reading has found a loss. */
+  readonly newlyLost: readonly string[]
+}
+
+/** What is known about one stored offset. NO_OFFSET stands for a missing offset, and so is lower than any other. */
+interface Facts {
+  readonly stored: Offset
+  readonly live: Offset
+  readonly isReadingComplete: boolean
+  /** The offset that the cluster had instead, if the stored one is already listed as lost. */
+  readonly stale: Offset | undefined
+  /** The previous reading's offset, if it was lower than the stored one and is not confirmed yet. */
+  readonly unconfirmed: Offset | undefined
+  /** The group's coordinator may have lost records since the offset was last compared. */
+  readonly hasNewElection: boolean
+}
+
+type Situation =
+  /** The cluster has the stored offset, or the group has committed a higher one. */
+  | 'up-to-date'
+  /** The group has not committed since a known loss. */
+  | 'still-lost'
+  /** The offset is missing, but so are those of a coordinator that did not respond. */
+  | 'unreadable'
+  /** The offset is lower or missing after an unclean election. */
+  | 'lost'
+  /** The offset is higher after an unclean election. It may come from `auto.offset.reset`. */
+  | 'maybe-reset'
+  /** The offset is lower or missing for the first time. An election that explains it may still become known. */
+  | 'unconfirmed'
+  /** Two readings, and no election. */
+  | 'rewound'
+  | 'deleted'
+
+function situationOf({ stored, live, isReadingComplete, stale, unconfirmed, hasNewElection }: Facts): Situation {
+  if (live === stored) return 'up-to-date'
+  if (live === stale) return 'still-lost'
+  if (live === NO_OFFSET && !isReadingComplete) return 'unreadable'
+  // Stryker disable next-line EqualityOperator: equal offsets have returned above
+  if (live > stored) return hasNewElection ? 'maybe-reset' : 'up-to-date'
+  if (hasNewElection) return 'lost'
+  // A further drop is a new event, which can have its own election.
+  if (live < (unconfirmed ?? stored)) return 'unconfirmed'
+  return live === NO_OFFSET ? 'deleted' : 'rewound'
+}
+
+export function nextOffsets(before: StoredOffsets | null, reading: OffsetsReading): NextOffsets {
+  const known = electionsOf(before, reading.source)
+  const stored = byKey(before?.groupOffsets ?? [])
   const live = byKey(reading.offsets.map(({ group, partition, offset, metadata }) => ({ group, partition, offset, metadata })))
-  const lost = byKey(lostOffsets.filter((it) => readAt - it.lostAt < reading.retentionMs && live.get(keyOf(it))?.offset !== it.offset))
-  const next = new Map(live)
-  const unconfirmed = new Map<string, number>()
+  const lost = byKey(before?.lostOffsets?.filter((it) => isStillListed(it, live, reading)) ?? [])
+  const kept = new Map<string, Entry>()
+  const unconfirmed = new Map<string, Offset>()
   const newlyLost = new Set<string>()
-  const coordinatorOf = ({ group }: Entry): number => partitionOfKey(group, source.uncleanEpochs.length)
-  const mayBeLost = (entry: Entry): boolean => {
-    const at = coordinatorOf(entry)
-    const handledEpochs = [uncleanEpochs[at] ?? NO_EPOCH, lost.get(keyOf(entry))?.uncleanEpoch]
-    return offsetsTopicId !== source.offsetsTopicId || !handledEpochs.includes(source.uncleanEpochs[at] ?? NO_EPOCH)
+  for (const [key, entry] of stored) {
+    const facts = factsOf(entry, offsetIn(live, key), lost.get(key), known, reading)
+    const situation = situationOf(facts)
+    switch (situation) {
+      case 'up-to-date':
+      case 'rewound':
+        break
+      case 'deleted':
+        lost.delete(key)
+        break
+      case 'maybe-reset':
+        // The group continues from its new offset. An operator can still ask for the stored one.
+        lost.set(key, lostEntry(entry, NO_OFFSET, lost.get(key), known, reading))
+        break
+      case 'lost':
+        kept.set(key, entry)
+        lost.set(key, lostEntry(entry, facts.live, lost.get(key), known, reading))
+        newlyLost.add(entry.group)
+        break
+      case 'unconfirmed':
+        kept.set(key, entry)
+        unconfirmed.set(key, facts.live)
+        break
+      case 'still-lost':
+      case 'unreadable':
+        kept.set(key, entry)
+        break
+      // Stryker disable next-line ConditionalExpression: the cases are exhaustive
+      default:
+        unreachable(situation)
+    }
   }
-  for (const [key, stored] of byKey(groupOffsets)) {
-    const offset = live.get(key)?.offset ?? NO_OFFSET
-    if (offset === stored.offset) continue
-    const earlier = lost.get(key)?.offset === stored.offset ? lost.get(key) : undefined
-    if (earlier?.staleOffset === offset || (!isComplete && offset === NO_OFFSET)) next.set(key, stored)
-    else if (mayBeLost(stored)) {
-      const topicUncleanEpoch = earlier?.topicUncleanEpoch ?? topicUncleanEpochs[stored.partition] ?? NO_EPOCH
-      // A higher offset may come from auto.offset.reset, so the operator can still ask for the stored one.
-      const staleOffset = offset < stored.offset ? offset : NO_OFFSET
-      lost.set(key, {
-        ...stored,
-        staleOffset,
-        lostAt: readAt,
-        topicUncleanEpoch,
-        uncleanEpoch: source.uncleanEpochs[coordinatorOf(stored)] ?? NO_EPOCH,
-      })
-      if (offset > stored.offset) continue
-      next.set(key, stored)
-      newlyLost.add(stored.group)
-    } else if (offset < stored.offset && offset < (reading.unconfirmedBefore.get(key) ?? Infinity)) {
-      next.set(key, stored)
-      unconfirmed.set(key, offset)
-    } else if (offset === NO_OFFSET) lost.delete(key)
-  }
+  const next = new Map([...live, ...kept])
+  // Stryker disable next-line StringLiteral: no input breaks the promise
+  assert(lowersOnlyConfirmed(stored, next, reading.unconfirmedBefore), 'a stored offset was lowered after one reading')
+  // An incomplete reading may have missed the loss of a stored offset, so its elections stay new.
+  const isCompared = reading.isComplete || stored.size === 0
+  const elections = isCompared ? { ...reading.source, topicUncleanEpochs: reading.topicUncleanEpochs } : known
+  return { groupOffsets: sorted(next), ...elections, lostOffsets: sorted(lost), unconfirmed, newlyLost: [...newlyLost] }
+}
+
+/** An object of an earlier release lists no elections, so any unclean election counts as new. */
+function electionsOf(before: StoredOffsets | null, source: OffsetsSource): Elections {
+  const { offsetsTopicId = source.offsetsTopicId, uncleanEpochs = [], topicUncleanEpochs = [] } = before ?? {}
+  return { offsetsTopicId, uncleanEpochs, topicUncleanEpochs }
+}
+
+function isStillListed(lost: LostEntry, live: ReadonlyMap<string, Entry>, { readAt, retentionMs }: OffsetsReading): boolean {
+  const isRestored = live.get(keyOf(lost))?.offset === lost.offset
+  return !isRestored && readAt - lost.lostAt < retentionMs
+}
+
+function factsOf(entry: Entry, live: Offset, lost: LostEntry | undefined, known: Elections, reading: OffsetsReading): Facts {
   return {
-    groupOffsets: sorted(next),
-    ...(isComplete || groupOffsets.length === 0
-      ? { ...source, topicUncleanEpochs: reading.topicUncleanEpochs }
-      : { offsetsTopicId, uncleanEpochs, topicUncleanEpochs }),
-    lostOffsets: sorted(lost),
-    unconfirmed,
-    newlyLost: [...newlyLost],
+    stored: entry.offset,
+    live,
+    isReadingComplete: reading.isComplete,
+    stale: lossOf(entry, lost)?.staleOffset,
+    unconfirmed: reading.unconfirmedBefore.get(keyOf(entry)),
+    hasNewElection: hasNewElection(entry, lost, known, reading.source),
   }
+}
+
+function hasNewElection(entry: Entry, lost: LostEntry | undefined, known: Elections, source: OffsetsSource): boolean {
+  // A metadata recovery creates the topic again.
+  if (source.offsetsTopicId !== known.offsetsTopicId) return true
+  const epoch = uncleanEpochOf(entry, source)
+  const knownEpoch = known.uncleanEpochs[coordinatorOf(entry, source)] ?? NO_EPOCH
+  // After an incomplete reading, only the lost entry shows that the election has been handled.
+  return epoch !== knownEpoch && epoch !== lost?.uncleanEpoch
+}
+
+/** The group's partition of `__consumer_offsets`. */
+function coordinatorOf({ group }: Entry, { uncleanEpochs }: OffsetsSource): number {
+  return partitionOfKey(group, uncleanEpochs.length)
+}
+
+function uncleanEpochOf(entry: Entry, source: OffsetsSource): Epoch {
+  return source.uncleanEpochs[coordinatorOf(entry, source)] ?? NO_EPOCH
+}
+
+/** A lost entry outlasts the group's next commit, and is then about an earlier offset. */
+function lossOf(entry: Entry, lost: LostEntry | undefined): LostEntry | undefined {
+  return lost?.offset === entry.offset ? lost : undefined
+}
+
+function lostEntry(entry: Entry, staleOffset: Offset, lost: LostEntry | undefined, known: Elections, reading: OffsetsReading): LostEntry {
+  // The offset refers to the topic's log as it was before the first loss.
+  const topicUncleanEpoch = lossOf(entry, lost)?.topicUncleanEpoch ?? known.topicUncleanEpochs[entry.partition] ?? NO_EPOCH
+  const uncleanEpoch = uncleanEpochOf(entry, reading.source)
+  return { ...entry, staleOffset, lostAt: reading.readAt, topicUncleanEpoch, uncleanEpoch }
+}
+
+/** Whether the previous reading has also seen each stored offset that is now lower or missing. */
+export function lowersOnlyConfirmed(
+  stored: ReadonlyMap<string, Entry>,
+  next: ReadonlyMap<string, Entry>,
+  unconfirmedBefore: ReadonlyMap<string, Offset>,
+): boolean {
+  return [...stored].every(([key, { offset }]) => offsetIn(next, key) >= offset || unconfirmedBefore.has(key))
+}
+
+function offsetIn(entries: ReadonlyMap<string, Entry>, key: string): Offset {
+  return entries.get(key)?.offset ?? NO_OFFSET
 }
 
 function keyOf({ group, partition }: Entry): string {
@@ -88,5 +203,6 @@ function byKey<T extends Entry>(entries: readonly T[]): Map<string, T> {
 
 /** Equal offsets must give an equal object. */
 function sorted<T>(entries: ReadonlyMap<string, T>): T[] {
+  // Stryker disable next-line EqualityOperator: no two keys are equal
   return [...entries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, it]) => it)
 }
