@@ -22,6 +22,7 @@ export class FollowerProgress {
   inIsr: boolean
   inMaximalIsr: boolean
   private lastFetchTime: Millis = -Infinity
+  // Stryker disable next-line UnaryOperator: any value will do while `lastFetchTime` is -Infinity
   private leaderLogEndOffsetAtLastFetch: Offset = -1
   /**
    * The leader's log end offset at an earlier fetch, kept until the follower reaches it. Kafka looks back only one fetch. There, if
@@ -46,8 +47,7 @@ export class FollowerProgress {
   fetched(now: Millis, fetchOffset: Offset, brokerEpoch: number, leaderLogEndOffset: Offset): void {
     if (brokerEpoch !== this.brokerEpoch) this.forgetFetches()
     if (fetchOffset >= leaderLogEndOffset) this.caughtUpAt(now)
-    else if (this.leaderLogEndOffsetAtLastFetch >= 0 && fetchOffset >= this.leaderLogEndOffsetAtLastFetch)
-      this.caughtUpAt(this.lastFetchTime)
+    else if (fetchOffset >= this.leaderLogEndOffsetAtLastFetch) this.caughtUpAt(this.lastFetchTime)
     if (fetchOffset >= this.goalOffset) {
       if (this.inMaximalIsr || now - this.goalTime <= joiningLagMsMax) this.caughtUpAt(this.goalTime)
       this.goalOffset = leaderLogEndOffset
@@ -96,12 +96,12 @@ export class FollowerProgress {
   }
 
   caughtUpAt(time: Millis): void {
+    // Stryker disable next-line EqualityOperator: an equal time changes nothing
     if (time > this.lastCaughtUpTime) this.lastCaughtUpTime = time
   }
 
   private forgetFetches(): void {
     this.lastFetchTime = -Infinity
-    this.leaderLogEndOffsetAtLastFetch = -1
     this.goalOffset = -1
     this.goalTime = -Infinity
   }

@@ -25,3 +25,22 @@ test('a follower truncates to the end of the last common epoch', () => {
   )
   assert.equal(truncationOffset(end(3, 12), end(-1, -1), 10), 10, 'the follower has no epochs')
 })
+
+test('epoch 0 and offset 0 are known values', () => {
+  assert.deepEqual(divergence(0, 10, end(0, 8), end(5, 20)), end(0, 8))
+  assert.deepEqual(divergence(3, 10, end(2, 0), end(5, 20)), end(2, 0))
+  assert.deepEqual(divergence(9, 10, end(-1, -1), end(0, 20)), end(0, 20))
+  assert.equal(truncationOffset(end(0, 12), end(0, 10), 14), 10)
+  assert.equal(truncationOffset(end(3, 12), end(2, 0), 14), 0)
+})
+
+test('a lookup that lacks its epoch or its end offset is unknown', () => {
+  for (const unknown of [end(-1, 5), end(3, -1)]) {
+    assert.equal(divergence(5, 10, unknown, end(5, 20)), 'out of range')
+    assert.equal(truncationOffset(end(3, 12), unknown, 14), 12)
+  }
+})
+
+test("a follower that lacks the leader's epoch keeps its earlier one until the next fetch", () => {
+  assert.equal(truncationOffset(end(3, 8), end(2, 10), 14), 10)
+})
