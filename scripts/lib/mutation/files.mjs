@@ -23,6 +23,8 @@ export const testsByFile = {
   'src/broker/tiered-storage/topics/stored-offsets.ts': ['src/broker/tiered-storage/topics/stored-offsets.test.ts'],
 
   // How a transaction ends after a move or a loss
+  'src/coordinators/transactions/moved-transaction.ts': ['src/coordinators/transactions/moved-transaction.test.ts'],
+  'src/coordinators/transactions/moved-producers.ts': ['src/coordinators/transactions/moved-transaction.test.ts'],
 
   // When a job is finished
 

@@ -66,6 +66,7 @@ export class Coordinator {
   committedEnd: Offset = 0
   commitsAtOnce = true
   site = unlinkedSite
+  isRedirecting = false
   /** The batch in which each record of `log` was written. */
   private readonly batches: StoredBatch[] = []
   leaderEpoch: Epoch = 0
@@ -108,7 +109,7 @@ export class Coordinator {
         nextProducerId: () => (this.nextProducerId === null ? null : this.nextProducerId++),
         site: this.site,
         isFenced: () => false,
-        isRedirecting: () => false,
+        isRedirecting: () => this.isRedirecting,
         hasPartition: (topic, partition) => !this.deletedTopics.has(topic) && partition >= 0,
         onTimeout: (transactionalId) => this.timedOut.push(transactionalId),
         onRecovery: (transactionalId) => this.recovered.push(transactionalId),

@@ -5,7 +5,7 @@ import type { CopyOwnerCommand, InterruptCommand, ListOwnersCommand, Transaction
 import type { TransactionsDeps } from './deps.ts'
 import { decision } from './end-txn.ts'
 import { isPrepared, newMetadata, noMove, type TransactionMetadata, transition } from './metadata.ts'
-import { awaitsProducer } from './moved-producers.ts'
+import { awaitsProducer } from './moved-transaction.ts'
 
 export function listOwners(
   deps: TransactionsDeps,
@@ -33,7 +33,7 @@ function ownerOf(deps: TransactionsDeps, metadata: TransactionMetadata): Owner {
   const { state, producerId, producerEpoch, previousProducerId, lastProducerEpoch, timeoutMs, lastUpdateTimestamp } = metadata
   const { remote, replacedProducerId } = metadata.move ?? noMove
   const isIdle = metadata.topics.length === 0 && lastUpdateTimestamp === remote?.lastUpdateTimestamp
-  if (isIdle && awaitsProducer(deps, metadata)) return { ...remote, isCommitted: remote.isCommitted && deps.site.wasPromoted }
+  if (isIdle && awaitsProducer(deps.site, metadata)) return { ...remote, isCommitted: remote.isCommitted && deps.site.wasPromoted }
   const isCommitted = state === 'PrepareCommit' || state === 'CompleteCommit'
   return {
     producerId,

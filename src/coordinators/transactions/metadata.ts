@@ -45,7 +45,7 @@ export interface TransactionMetadata {
   readonly move?: MoveState
 }
 
-/** The state for a producer that moves between sites (`moved-producers.ts`). */
+/** The state for a producer that moves between sites (`moved-transaction.ts`). */
 export interface MoveState {
   /** The site's switch number when a producer last claimed the transactional id here; -1 if none has. */
   readonly switchNumber: number

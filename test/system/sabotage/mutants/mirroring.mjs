@@ -78,7 +78,13 @@ export const mirroringMutants = [
     name: 'a coordinator confirms every commit of a moved producer',
     history: 'The switch has aborted the records that the producer wrote on the source',
     rule: 'M-21',
-    edits: [{ file: 'coordinators/transactions/moved-producers.ts', find: 'command.committed && !hasCommitted', replace: 'false' }],
+    edits: [
+      {
+        file: 'coordinators/transactions/moved-transaction.ts',
+        find: "hasCommitted ? 'confirmed-commit'",
+        replace: "true ? 'confirmed-commit'",
+      },
+    ],
     detectors: [pair({ hasMovingClients: true })],
   },
   {
