@@ -79,6 +79,7 @@ const cases: readonly (readonly [string, Logs, number])[] = [
   ['the preferred replica wins a tie', { 1: at(0, 5), 2: at(0, 5), 3: at(0, 5) }, 1],
   ['a log that has deleted more wins a tie', { 1: at(0, 5), 2: { ...at(0, 5), startOffset: 3 }, 3: at(0, 5) }, 2],
   ['a log that retention emptied beats those that end before it', { ...secondIsLongest, 3: { startOffset: 20, endOffset: 20 } }, 3],
+  ['a later epoch loses if its log ends below the start of another', { 1: at(1, 4), 2: { ...at(0, 9), startOffset: 6 }, 3: at(1, 5) }, 2],
   ['a broker that cannot report prevents the election', { ...secondIsLongest, 1: null }, -1],
   ['a report about an earlier state is ignored', { ...secondIsLongest, 1: { partitionEpoch: 0 } }, -1],
   ['a report with a corrupt epoch is ignored', { ...secondIsLongest, 1: at(2 ** 31 - 1, 1) }, -1],
@@ -331,6 +332,22 @@ test('the winner must delete records even if the topic is no longer durable', ()
   const reports = { ...secondIsLongest, 3: { ...at(0, 7), startOffset: 3 } }
   assert.equal(run(controller, reports), -1)
   assert.equal(run(controller, { ...reports, 2: { ...at(0, 9), startOffset: 3 } }), 2)
+})
+
+test('the winner deletes what a damaged log of the same epoch has deleted', () => {
+  const controller = blackout(durable())
+  assert.equal(run(controller, { ...secondIsLongest, 3: { ...at(0, 7), startOffset: 3, isDamaged: true } }), -1)
+  assert.equal(logEndsRequestField.read(controller.heartbeat(2))?.partitions[0]?.deleteBelow, 3)
+})
+
+test('an election is lossy until the leader of the previous lossy one has recovered', () => {
+  for (const hasRecovered of [false, true]) {
+    const controller = blackout(durable(), [1, 2])
+    assert.equal(outcome(controller, { 1: { isDamaged: true }, 2: at(0, 9) }), '2 lossy late')
+    if (hasRecovered) assert.equal(controller.alterIsr('t', [2]).errorCode, 0)
+    configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
+    assert.equal(outcome(blackout(controller), secondIsLongest), hasRecovered ? '2 complete' : 'waits')
+  }
 })
 
 test('a request to delete records is dropped when its partition changes', () => {
