@@ -1,89 +1,244 @@
-import type { NodeId, Offset } from '../../../base/units.ts'
-import { membersOf } from '../../../metadata/last-isr.ts'
-import { type PartitionImage, RECOVERING } from '../../../metadata/partition-image.ts'
-import type { ChangeContext } from '../partitions/partition-change.ts'
-import type { ReportedLog } from './reported-logs.ts'
+// Chooses the log that leads a partition after a possible data loss, and says whether records may be lost (decision 0013).
+//
+// Promise: unless the verdict is `lossy`, the winner has every committed record. That holds through any number of power losses, absent
+// brokers, replaced disks and reported corruption. It also holds for one disk that hides its damage:
+//
+//  - Its tail is lost, and another intact log has the records.
+//  - A flipped bit has raised its last epoch, which no CRC covers, to a value that no other log ends with.
+//  - Both have happened, and two other intact logs have the records, one of them complete.
+//
+// Beyond these faults, the most advanced log wins, and a loss may go unreported.
+//
+// A log is *intact* if its replica was last in sync, and nothing shows damage. It is *complete* if the metadata also proves that the replica
+// had every committed record. The steps: rank the logs, drop the outvoted ones, choose the winner, and classify the evidence for it.
+import { assert } from '../../../base/assert.ts'
+import type { Epoch, NodeId, Offset } from '../../../base/units.ts'
+import { type LastIsr, membersOf } from '../../../metadata/last-isr.ts'
+
+/** A replica's report of its log. */
+export interface ReplicaLog {
+  readonly broker: NodeId
+  readonly startOffset: Offset
+  readonly endOffset: Offset
+  /** The leader epoch of the last record; -1 if the log knows none. */
+  readonly lastEpoch: Epoch
+  /** The highest leader epoch that the log knows. It may have no records. */
+  readonly highestEpoch: Epoch
+  /** The broker has found corruption. */
+  readonly isDamaged: boolean
+  /** The broker's `min.insync.replicas`; -1 from an earlier release. */
+  readonly minIsr: number
+}
+
+export interface ComparisonFacts {
+  readonly replicas: readonly NodeId[]
+  /** At most one for each replica. */
+  readonly logs: readonly ReplicaLog[]
+  /** The replicas that were last in sync: `complete` with proof that they had fsynced every committed record, `presumed` without. */
+  readonly lastIsr: LastIsr
+  /** False if the topic is not durable, so that `lastIsr` is not kept. */
+  readonly tracksLastIsr: boolean
+  /** The latest leader epoch that the controller has issued. */
+  readonly leaderEpoch: Epoch
+  /** The leader epoch of the last lossy election; -1 if there was none. Since then, offsets may have been used again. */
+  readonly lossyEpoch: Epoch
+  /** The leader of the last lossy election has not finished its recovery. */
+  readonly isRecovering: boolean
+  /** The controller's `min.insync.replicas`. */
+  readonly minIsr: number
+  /** The replicas whose directory has failed or was replaced. */
+  readonly withoutDirectory: readonly NodeId[]
+  /** The brokers that have reported every log that they can read. */
+  readonly finished: readonly NodeId[]
+  /** The broker that wins a tie. */
+  readonly preferred: NodeId | undefined
+}
 
 /**
- * - `complete`: an intact replica had every committed record, and no log is ahead of the leader's. The election is clean.
- * - `partial`: the same, but a replica's log was not considered. That replica sets aside any records that the leader lacks.
+ * - `complete`: nothing is lost. The election is clean.
+ * - `partial`: nothing is lost, but a log was not considered. Its replica sets aside any records that the winner lacks.
  * - `lossy`: committed records may be lost. The election is unclean.
  */
 export type Verdict = 'complete' | 'partial' | 'lossy'
 
+/** The evidence for the winner. The first situation that applies counts. */
+export type Situation =
+  /** No log is known to have had every committed record. */
+  | 'no-complete-log'
+  /** The winner has an epoch that the controller never issued. The metadata may be outdated, and its last ISR with it. */
+  | 'outdated-metadata'
+  /** The previous election was lossy, and its leader has not recovered. */
+  | 'still-recovering'
+  /** No second log confirms the best intact one, and a replica that could do so may still report. */
+  | 'unconfirmed'
+  /** The best intact log has an epoch of its own, and another intact log is longer. No further log can settle that. */
+  | 'disputed-epoch'
+  /** A log ranks above the winner, but is not believed. */
+  | 'log-passed-over'
+  /** A replica has not reported, or has lost its directory. */
+  | 'log-missing'
+  /** Every replica has reported, and no log ranks above the winner. */
+  | 'all-compared'
+
+const verdicts: Readonly<Record<Situation, Verdict>> = {
+  'no-complete-log': 'lossy',
+  'outdated-metadata': 'lossy',
+  'still-recovering': 'lossy',
+  unconfirmed: 'lossy',
+  'disputed-epoch': 'partial',
+  'log-passed-over': 'partial',
+  'log-missing': 'partial',
+  'all-compared': 'complete',
+}
+
 export interface Comparison {
-  readonly best: ReportedLog
-  readonly logs: readonly ReportedLog[]
-  /** The undamaged logs of the replicas in `lastIsr`. */
-  readonly intact: readonly ReportedLog[]
+  /** The winner. */
+  readonly best: ReplicaLog
+  readonly situation: Situation
+  readonly verdict: Verdict
+  /** The records below this offset were deleted on a replica, so the winner must not serve them. */
+  readonly startOffset: Offset
+  /** All reported logs, by rank. */
+  readonly logs: readonly ReplicaLog[]
+  readonly intact: readonly ReplicaLog[]
   /** The replicas without a report, or without their directory. */
   readonly missing: readonly NodeId[]
-  readonly verdict: Verdict
-  /** The records below this offset were deleted on a replica, so `best` must not serve them. */
-  readonly startOffset: Offset
+}
+
+/** Each list is a subset of the one before it, and begins with the highest rank. */
+interface Ranking {
+  readonly logs: readonly ReplicaLog[]
+  readonly intact: readonly ReplicaLog[]
+  readonly complete: readonly ReplicaLog[]
+}
+
+/** Null if no replica has reported. */
+export function compareLogs(facts: ComparisonFacts): Comparison | null {
+  const ranking = rank(facts)
+  const { logs, intact, complete } = ranking
+  const candidates = logs.filter((it) => !isOutvoted(it, ranking, facts))
+  // A log that ranks at least as high as a complete one has every committed record too.
+  const reference = complete.length === 0 ? undefined : candidates.find((it) => intact.includes(it))
+  const best = reference === undefined ? candidates[0] : candidates.find((it) => mayReplace(it, reference))
+  if (best === undefined) return null
+  const missing = facts.replicas.filter((id) => isMissing(id, facts))
+  const situation = classify(best, reference, missing, ranking, facts)
+  const startOffset = startOffsetFor(best, ranking, facts)
+  const comparison = { best, situation, verdict: verdicts[situation], startOffset, logs, intact, missing }
+  assertPromise(comparison, facts)
+  return comparison
+}
+
+function rank(facts: ComparisonFacts): Ranking {
+  const committedOffset = Math.max(...facts.logs.map((it) => committedOffsetShownBy(it, facts)))
+  const keysOf = (log: ReplicaLog): readonly number[] => [
+    // A log that ends below a committed offset is behind, even if the log that shows the offset is empty and has no epoch.
+    Number(log.endOffset >= committedOffset),
+    // The leader of an epoch had all records that were committed before it, and one epoch has one sequence of records (KIP-966).
+    log.lastEpoch,
+    log.endOffset,
+    // Logs that tie so far have the same records. The other keys prefer the safest copy, and the one with the least left to delete.
+    Number(!log.isDamaged),
+    Number(isIntact(log, facts)),
+    Number(!facts.withoutDirectory.includes(log.broker)),
+    log.startOffset,
+    Number(log.broker === facts.preferred),
+  ]
+  const logs = facts.logs.toSorted((a, b) => firstDifference(keysOf(b), keysOf(a)))
+  const intact = logs.filter((it) => isIntact(it, facts))
+  return { logs, intact, complete: intact.filter((it) => facts.lastIsr.complete.includes(it.broker)) }
+}
+
+function firstDifference(a: readonly number[], b: readonly number[]): number {
+  return a.map((key, at) => key - (b[at] ?? key)).find((it) => it !== 0) ?? 0
+}
+
+/** Only committed records are deleted. But a log from before a lossy election shows nothing about today's offsets. */
+function committedOffsetShownBy({ lastEpoch, startOffset }: ReplicaLog, { lossyEpoch }: ComparisonFacts): Offset {
+  const predatesLoss = lastEpoch >= 0 && lastEpoch < lossyEpoch
+  return predatesLoss ? 0 : startOffset
+}
+
+function isIntact(log: ReplicaLog, facts: ComparisonFacts): boolean {
+  if (!membersOf(facts.lastIsr).includes(log.broker)) return false
+  if (log.isDamaged || facts.withoutDirectory.includes(log.broker)) return false
+  if (hasUnissuedEpoch(log, facts)) return false
+  // Without ELR, brokers can have a lower `min.insync.replicas` than the controller. They then commit with an ISR that it considers too small.
+  return log.minIsr < 0 || log.minIsr >= Math.min(facts.minIsr, facts.replicas.length)
+}
+
+/** Such an epoch comes from a flipped bit, or from metadata that has since been restored from a backup. */
+function hasUnissuedEpoch({ lastEpoch, highestEpoch }: ReplicaLog, { leaderEpoch }: ComparisonFacts): boolean {
+  return Math.max(lastEpoch, highestEpoch) > leaderEpoch
+}
+
+function isMissing(broker: NodeId, { logs, withoutDirectory }: ComparisonFacts): boolean {
+  return withoutDirectory.includes(broker) || !logs.some((it) => it.broker === broker)
+}
+
+/** Whether the log must not win, whatever its rank. It takes two other logs, because one of them may be on the bad disk. */
+function isOutvoted(log: ReplicaLog, { logs, intact, complete }: Ranking, facts: ComparisonFacts): boolean {
+  const rivals = rivalsOf(log, logs)
+  // An epoch that the controller never issued is already suspect, so any two logs count.
+  if (log.lastEpoch > facts.leaderEpoch) return rivals.length >= 2
+  const intactRivals = rivals.filter((it) => intact.includes(it))
+  return intactRivals.length >= 2 && intactRivals.some((it) => complete.includes(it))
+}
+
+/** The longer logs, if no other log ends with the same epoch. A flipped bit may then have raised the epoch of a log that is behind. */
+function rivalsOf(log: ReplicaLog, logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
+  const isConfirmed = logs.some((it) => it !== log && it.lastEpoch === log.lastEpoch)
+  return isConfirmed ? [] : logs.filter((it) => it.endOffset > log.endOffset)
 }
 
 /**
- * Finds the most complete log: the one with the latest epoch, and then the highest end offset (KIP-966). Null if there is no report.
- * The `finished` brokers have reported every log that they can read.
+ * A log that is not intact may have records that the reference has silently lost. A later epoch alone does not show that, and followers
+ * cannot fetch past corruption, so the log must be longer and undamaged.
  */
-export function compareLogs(
-  partition: PartitionImage,
-  reports: readonly ReportedLog[],
-  context: ChangeContext,
-  finished: readonly NodeId[],
-): Comparison | null {
-  const isIntact = (log: ReportedLog): boolean =>
-    wasInSync(partition, log, context) && !log.isDamaged && log.highestEpoch <= partition.leaderEpoch
-  // A log start offset was once committed, so a log that ends below one is behind, even if the other log is empty and has no epoch.
-  // That does not hold for a log from before an unclean election, whose offsets may have been used again.
-  const committed = Math.max(...reports.map((it) => (it.lastEpoch >= 0 && it.lastEpoch < partition.lossyEpoch ? 0 : it.startOffset)))
-  const preferred = context.chooseLeader(reports.map((it) => it.broker))
-  const logs = reports.toSorted(
-    (a, b) =>
-      Number(b.endOffset >= committed) - Number(a.endOffset >= committed) ||
-      b.lastEpoch - a.lastEpoch ||
-      b.endOffset - a.endOffset ||
-      Number(a.isDamaged) - Number(b.isDamaged) ||
-      Number(isIntact(b)) - Number(isIntact(a)) ||
-      Number(context.hasReplica(b.broker)) - Number(context.hasReplica(a.broker)) ||
-      b.startOffset - a.startOffset ||
-      Number(b.broker === preferred) - Number(a.broker === preferred),
-  )
-  const intact = logs.filter(isIntact)
-  const isComplete = (log: ReportedLog): boolean => partition.lastIsr.complete.includes(log.broker)
-  const rivals = rivalsOfFirst(intact, logs)
-  const isOutvoted = rivals.length > 1 && rivals.some(isComplete)
-  const reference = intact.some(isComplete) ? (isOutvoted ? rivals : intact)[0] : undefined
-  // An epoch that the controller never issued comes from older metadata, or from a flipped bit.
-  const isFirstRefuted = (logs[0]?.lastEpoch ?? 0) > partition.leaderEpoch && rivalsOfFirst(logs, logs).length > 1
-  const candidates = isFirstRefuted ? logs.slice(1) : logs
-  // Only a longer, undamaged log beats one with every committed record. No CRC covers an epoch, and followers cannot fetch past corruption.
-  const best = candidates.find((it) => reference === undefined || it === reference || (it.endOffset > reference.endOffset && !it.isDamaged))
-  if (best === undefined) return null
-  const missing = partition.replicas.filter((id) => !context.hasReplica(id) || !logs.some((it) => it.broker === id))
+function mayReplace(log: ReplicaLog, reference: ReplicaLog): boolean {
+  if (log === reference) return true
+  return log.endOffset > reference.endOffset && !log.isDamaged
+}
+
+/** `reference` is the best intact log, if a log is complete. */
+function classify(
+  best: ReplicaLog,
+  reference: ReplicaLog | undefined,
+  missing: readonly NodeId[],
+  { logs, intact }: Ranking,
+  facts: ComparisonFacts,
+): Situation {
+  if (reference === undefined) return 'no-complete-log'
+  if (hasUnissuedEpoch(best, facts)) return 'outdated-metadata'
+  if (facts.isRecovering) return 'still-recovering'
+  const isDisputed = rivalsOf(reference, logs).some((it) => intact.includes(it))
   // One disk cannot show that it has kept what it fsynced.
-  const isUnconfirmed =
-    (intact.length < 2 || (rivals.length > 0 && !isOutvoted)) &&
-    missing.some((id) => context.hasReplica(id) && !finished.includes(id) && membersOf(partition.lastIsr).includes(id))
-  const mayLose =
-    reference === undefined || isUnconfirmed || best.highestEpoch > partition.leaderEpoch || partition.leaderRecoveryState === RECOVERING
-  const lossless = missing.length + rivals.length === 0 && best === logs[0] ? 'complete' : 'partial'
-  // The offsets of another log may belong to records that an unclean election has replaced.
-  const related = logs.filter((it) => it === best || isIntact(it) || (context.tracksLastIsr && it.lastEpoch === best.lastEpoch))
-  const startOffset = Math.min(best.endOffset, Math.max(...related.map((it) => it.startOffset)))
-  return { best, logs, intact, missing, verdict: mayLose ? 'lossy' : lossless, startOffset }
+  const needsConfirmation = intact.length < 2 || isDisputed
+  if (needsConfirmation && missing.some((id) => mayStillConfirm(id, facts))) return 'unconfirmed'
+  if (isDisputed) return 'disputed-epoch'
+  if (best !== logs[0]) return 'log-passed-over'
+  return missing.length > 0 ? 'log-missing' : 'all-compared'
 }
 
-/** The logs that are longer than the first one, if no other log confirms that one's later epoch. A flipped bit may have raised it. */
-function rivalsOfFirst(logs: readonly ReportedLog[], all: readonly ReportedLog[]): readonly ReportedLog[] {
-  const [first] = logs
-  if (first === undefined || all.some((it) => it !== first && it.lastEpoch === first.lastEpoch)) return []
-  return logs.filter((it) => it.endOffset > first.endOffset)
+/** Whether a missing replica may yet report an intact log. */
+function mayStillConfirm(broker: NodeId, { lastIsr, withoutDirectory, finished }: ComparisonFacts): boolean {
+  if (withoutDirectory.includes(broker) || finished.includes(broker)) return false
+  return membersOf(lastIsr).includes(broker)
 }
 
-/** Without ELR, brokers can have a lower `min.insync.replicas` than the controller, and then commit with an ISR that it considers too small. */
-function wasInSync({ lastIsr, replicas }: PartitionImage, { broker, minIsr }: ReportedLog, context: ChangeContext): boolean {
-  const agrees = minIsr < 0 || minIsr >= Math.min(context.minIsr, replicas.length)
-  return agrees && membersOf(lastIsr).includes(broker) && context.hasReplica(broker)
+/** The winner may have missed a DeleteRecords, so it adopts the deletions of the logs that have the same records at the same offsets. */
+function startOffsetFor(best: ReplicaLog, { logs, intact }: Ranking, { tracksLastIsr }: ComparisonFacts): Offset {
+  const sameEpoch = tracksLastIsr ? logs.filter((it) => it.lastEpoch === best.lastEpoch) : [best]
+  const deletedBelow = Math.max(...[...intact, ...sameEpoch].map((it) => it.startOffset))
+  return Math.min(deletedBelow, best.endOffset)
+}
+
+/** Checks the result against the facts alone. No reports can break it, however inconsistent. */
+export function assertPromise({ best, verdict, startOffset }: Comparison, facts: ComparisonFacts): void {
+  assert(startOffset <= best.endOffset, 'an election deletes only records that the winner has')
+  if (verdict === 'lossy') return
+  const complete = facts.logs.filter((it) => facts.lastIsr.complete.includes(it.broker) && isIntact(it, facts))
+  assert(complete.length > 0, 'an election without loss needs a complete log')
+  assert(!best.isDamaged, 'a damaged log never wins without loss')
+  if (verdict === 'complete') assert(facts.logs.length === facts.replicas.length, 'a clean election compares all logs')
 }

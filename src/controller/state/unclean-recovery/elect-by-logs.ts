@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts'
 import type { NodeId } from '../../../base/units.ts'
-import { allowsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
+import { allowsLogComparison, type PartitionImage, RECOVERING } from '../../../metadata/partition-image.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
@@ -14,8 +14,22 @@ export function comparisonOf(
   finished: readonly NodeId[] = [],
 ): Comparison | null {
   if (!allowsLogComparison(partition)) return null
-  const reports = partition.replicas.flatMap((broker) => state.reportedLogs.of(partition, broker) ?? [])
-  return compareLogs(partition, reports, changeContext(state, topic, partition), finished)
+  const { replicas, lastIsr, leaderEpoch, lossyEpoch } = partition
+  const logs = replicas.flatMap((broker) => state.reportedLogs.of(partition, broker) ?? [])
+  const { tracksLastIsr, minIsr, hasReplica, chooseLeader } = changeContext(state, topic, partition)
+  return compareLogs({
+    replicas,
+    logs,
+    lastIsr,
+    tracksLastIsr,
+    leaderEpoch,
+    lossyEpoch,
+    isRecovering: partition.leaderRecoveryState === RECOVERING,
+    minIsr,
+    withoutDirectory: replicas.filter((broker) => !hasReplica(broker)),
+    finished,
+    preferred: chooseLeader(logs.map((it) => it.broker)),
+  })
 }
 
 export function electByLogs(

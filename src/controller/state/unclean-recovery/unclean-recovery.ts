@@ -217,10 +217,10 @@ export class UncleanRecovery {
     return true
   }
 
-  private logElection(now: Millis, key: PartitionKey, { best, logs, missing, verdict }: Comparison): void {
+  private logElection(now: Millis, key: PartitionKey, { best, logs, missing, situation, verdict }: Comparison): void {
     const partition = this.nameOf(key)
     const ends = logs.map((it) => `${it.endOffset} (epoch ${it.lastEpoch}) on broker ${it.broker}`).join(', ')
-    const fields = { partition, leader: best.broker, endOffset: best.endOffset }
+    const fields = { partition, leader: best.broker, endOffset: best.endOffset, situation }
     if (verdict !== 'lossy') {
       const without = missing.length === 0 ? '' : `, without the log of broker ${missing.join(' and ')}`
       const text = `Electing broker ${best.broker} as leader of ${partition}${without}. The in-sync replicas fsynced their records, and show no loss. Log end offsets: ${ends}.`

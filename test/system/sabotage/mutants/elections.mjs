@@ -55,7 +55,7 @@ export const electionMutants = [
     name: 'a corrupt epoch beats an intact log',
     history: 'No CRC covers the leader epoch of a batch',
     rule: 'D-1',
-    edits: [{ file: compare, find: 'it.endOffset > reference.endOffset', replace: 'it.endOffset >= 0' }],
+    edits: [{ file: compare, find: 'log.endOffset > reference.endOffset', replace: 'log.endOffset >= 0' }],
     detectors: controller,
   },
   {
@@ -120,7 +120,7 @@ export const electionMutants = [
     name: 'a log with an epoch above the metadata wins cleanly',
     history: 'The metadata is then outdated, and its last ISR proves nothing',
     rule: 'D-1',
-    edits: [{ file: compare, find: ' || best.highestEpoch > partition.leaderEpoch', replace: '' }],
+    edits: [{ file: compare, find: 'hasUnissuedEpoch(best, facts)', replace: 'false' }],
     detectors: controller,
   },
 ]
