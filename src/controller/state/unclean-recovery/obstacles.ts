@@ -3,7 +3,7 @@ import { DIRECTORY_LOST, directoryOf, type PartitionImage } from '../../../metad
 import { recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import { type ControllerState, hasOnlineDirectory } from '../state.ts'
 
-/** A reason why the logs of a partition cannot decide its election yet. */
+/** A reason why a partition waits, for `health` and the log. */
 export interface Obstacle {
   readonly kind: 'disks missing' | 'down' | 'no report'
   readonly brokers: readonly NodeId[]
@@ -25,11 +25,15 @@ export function awaitsActiveReplica(state: ControllerState, partition: Partition
   return awaitedReplicas(state, partition).some((it) => state.image.brokers.isActive(it))
 }
 
-export function obstaclesOf(state: ControllerState, partition: PartitionImage, awaited: readonly NodeId[]): readonly Obstacle[] {
-  const brokers = lastInSync(partition)
-  if (!brokers.some((it) => hasOnlineDirectory(state, partition, it)))
-    return [{ kind: 'disks missing', brokers: brokers.toSorted((a, b) => a - b) }]
-  return awaited.map((broker) => ({ kind: state.image.brokers.isActive(broker) ? 'no report' : 'down', brokers: [broker] }))
+/** Whether a replica that was last in sync still has its directory. */
+export function hasInSyncDirectory(state: ControllerState, partition: PartitionImage): boolean {
+  return lastInSync(partition).some((it) => hasOnlineDirectory(state, partition, it))
+}
+
+export function obstaclesOf(state: ControllerState, partition: PartitionImage): readonly Obstacle[] {
+  if (!hasInSyncDirectory(state, partition)) return [{ kind: 'disks missing', brokers: lastInSync(partition).toSorted((a, b) => a - b) }]
+  const kindOf = (broker: NodeId) => (state.image.brokers.isActive(broker) ? 'no report' : 'down')
+  return awaitedReplicas(state, partition).map((broker) => ({ kind: kindOf(broker), brokers: [broker] }))
 }
 
 /** The cause and its remedy. */
@@ -43,6 +47,7 @@ export function adviceFor({ kind, brokers }: Obstacle): string {
 
 /** If the metadata names none, every replica that is not being added counts. */
 function lastInSync({ replicas, addingReplicas, lastKnownElr, lastIsr, isr }: PartitionImage): readonly NodeId[] {
-  const known = replicas.filter((it) => lastKnownElr.includes(it) || lastIsr.complete.includes(it) || isr.includes(it))
+  const named = [...lastKnownElr, ...lastIsr.complete, ...isr]
+  const known = replicas.filter((it) => named.includes(it))
   return known.length > 0 ? known : replicas.filter((it) => !addingReplicas.includes(it))
 }

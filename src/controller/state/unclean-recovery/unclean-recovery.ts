@@ -1,3 +1,4 @@
+import { unreachable } from '../../../base/assert.ts'
 import { addTo } from '../../../base/grouped.ts'
 import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../../base/units.ts'
@@ -7,14 +8,25 @@ import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { findingsField, healthRequestField, type NodeFinding } from '../../../protocol/health-fields.ts'
 import { logEndsField, logEndsRequestField, type RequestedLogs } from '../../../protocol/log-end-fields.ts'
-import type { ApiCommand, ApiReply } from '../commands.ts'
+import type { ApiCommand, ApiReply, ControllerRequest } from '../commands.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { electionsPerRoundMax } from '../settings.ts'
 import { changeContext, clusterSetting, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import type { Comparison } from './compare-logs.ts'
 import { comparisonOf, electByLogs } from './elect-by-logs.ts'
-import { adviceFor, awaitedReplicas, awaitsActiveReplica, type Obstacle, obstaclesOf } from './obstacles.ts'
+import {
+  mustDelete,
+  noTimers,
+  type ReasonToElect,
+  type Replica,
+  reportWaitMs,
+  timeElection,
+  type Timers,
+  type Timing,
+  type TimingFacts,
+} from './election-timing.ts'
+import { adviceFor, awaitedReplicas, hasInSyncDirectory, type Obstacle, obstaclesOf } from './obstacles.ts'
 
 /** A report of this many logs has 100 KB. */
 export const logsPerHeartbeatMax = 2_000
@@ -25,10 +37,6 @@ const idleRoundMs: Millis = 1_000
 const idleMsPerPartition = 0.2
 const firstWarningMs: Millis = 10_000
 const warningIntervalMs: Millis = 60_000
-/** How long a partition that may get a leader without all reports waits for them. */
-const reportWaitMs: Millis = 5_000
-/** Multiplies `odradek.unclean.recovery.wait.ms` if the election may lose records, if most logs are missing, or if a missing broker is starting. */
-const longWaitFactor = 10
 /** How long `health` warns of an election. */
 const electionReportedMs: Millis = 24 * 3_600_000
 
@@ -39,28 +47,28 @@ interface Waiting {
   readonly keys: PartitionKey[]
 }
 
-/** When the conditions of a partition's timeouts began to hold; NEVER while they do not. */
-interface Timers {
-  /** A replica can be asked for its log. */
-  askedAt: Millis
-  /** The reports suffice for an election without the other replicas. */
-  sufficientAt: Millis
-  /** The election waits only for its winner to delete records. */
-  decidedAt: Millis
+interface Leaderless {
+  readonly key: PartitionKey
+  readonly topic: TopicImage
+  readonly partition: PartitionImage
+}
+
+/** The facts that all partitions of a round share. */
+interface Round extends Pick<TimingFacts, 'now' | 'isEnabled' | 'waitMs'> {
+  /** The brokers that have had the time to report, so that their other logs are corrupt or offline. */
+  readonly finished: readonly NodeId[]
 }
 
 type LogRequest = RequestedLogs[number] & { readonly state: PartitionImage }
 
+const noRequests: readonly LogRequest[] = []
+
 /**
  * Gives a leader to the partitions without a replica that is known to be complete (decision 0013). Heartbeats carry the requests and reports of log ends.
- * Invariants:
+ * Each round asks `compareLogs` for the winner, and `timeElection` whether to elect it now.
  *
- *  1. An eligible replica that returns leads without a comparison.
- *  2. An election needs a current report from every replica.
- *  3. An election needs a replica that was last in sync and still has its directory. Otherwise the records may be on disks that are not mounted.
- *  4. A topic that allows unclean elections is exempt from 2 and 3 after `reportWaitMs`.
- *  5. A durable topic is exempt after `odradek.unclean.recovery.wait.ms`, if half of the replicas are back, and one of them is intact.
- *  6. Only the election is written to the metadata log. A new active controller asks for the reports again, and restarts the timeouts.
+ * An eligible replica that returns leads without a comparison. Only the election is written to the metadata log, so a new active controller
+ * asks for the reports again, and restarts the timeouts.
  */
 export class UncleanRecovery {
   nextRoundAt: Millis = NEVER
@@ -84,25 +92,18 @@ export class UncleanRecovery {
 
   /** Takes the report from a heartbeat, and adds the next request to its response. Adds the findings to a request of `health`. */
   onDecided(now: Millis, command: ApiCommand, reply: ApiReply): ApiReply {
-    if (command.api === 'listPartitionReassignments' && reply.api === command.api && healthRequestField.read(command.request) !== null) {
+    if (command.api === 'listPartitionReassignments' && reply.api === command.api) {
+      if (healthRequestField.read(command.request) === null) return reply
       const findings = [...(findingsField.read(reply.response)?.findings ?? []), ...this.waitFindings(now), ...this.electionFindings(now)]
-      return findings.length === 0
-        ? reply
-        : { ...reply, response: { ...reply.response, ...findingsField.write({ findings }, reply.response) } }
+      if (findings.length === 0) return reply
+      return { ...reply, response: { ...reply.response, ...findingsField.write({ findings }, reply.response) } }
     }
-    if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || this.state.index.withoutCandidates.size === 0) return reply
-    const { brokerId: broker, brokerEpoch, currentMetadataOffset } = command.request
-    // The backup heartbeat thread sends no offset, and cannot read the logs.
-    if (reply.response.isFenced !== false || currentMetadataOffset < 0) return reply
-    const report = logEndsField.read(command.request)
-    if (report !== null && this.reporters.get(broker)?.brokerEpoch !== brokerEpoch) this.reporters.set(broker, { brokerEpoch, since: now })
-    const usable = report?.logs.filter((it) => this.state.reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
-    if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
-    const queued = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
-    // After an unclean election, the offsets to delete could belong to other records.
-    const partitions = queued.filter((it) => it.deleteBelow === 0 || this.state.image.partition(it.topicId, it.partition) === it.state)
-    if (partitions.length === 0) return reply
-    return { ...reply, response: { ...reply.response, ...logEndsRequestField.write({ partitions }, reply.response) } }
+    if (command.api === 'brokerHeartbeat' && reply.api === command.api) {
+      const partitions = reply.response.isFenced === false ? this.onHeartbeat(now, command.request) : noRequests
+      if (partitions.length === 0) return reply
+      return { ...reply, response: { ...reply.response, ...logEndsRequestField.write({ partitions }, reply.response) } }
+    }
+    return reply
   }
 
   runRound(now: Millis, out: RecordBatch): void {
@@ -122,68 +123,107 @@ export class UncleanRecovery {
     this.state.reportedLogs.clear()
   }
 
+  /** Stores the report of an unfenced broker, and returns the logs to ask it about next. */
+  private onHeartbeat(now: Millis, request: ControllerRequest<'brokerHeartbeat'>): readonly LogRequest[] {
+    const { index, image, reportedLogs } = this.state
+    const { brokerId: broker, brokerEpoch } = request
+    if (index.withoutCandidates.size === 0) return noRequests
+    // The backup heartbeat thread sends no offset, and cannot read the logs.
+    if (request.currentMetadataOffset < 0) return noRequests
+    const report = logEndsField.read(request)
+    if (report !== null && this.reporters.get(broker)?.brokerEpoch !== brokerEpoch) this.reporters.set(broker, { brokerEpoch, since: now })
+    const usable = report?.logs.filter((it) => reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
+    if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
+    const queued = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
+    // After an unclean election, the offsets to delete could belong to other records.
+    return queued.filter((it) => it.deleteBelow === 0 || image.partition(it.topicId, it.partition) === it.state)
+  }
+
   private recover(now: Millis, out: RecordBatch): void {
     const { state } = this
     const isEnabled = clusterSetting(state, uncleanRecoveryKey) === true
-    const waitMs = Number(clusterSetting(state, replicaWaitKey))
-    const finished = this.finishedReporters(now)
-    const unreported = new Map<NodeId, LogRequest[]>()
+    const round = { now, isEnabled, waitMs: Number(clusterSetting(state, replicaWaitKey)), finished: this.finishedReporters(now) }
+    const requests = new Map<NodeId, LogRequest[]>()
     const waiting = new Map<string, Waiting>()
-    for (const { key, topic, partition } of partitionsAt(state, state.index.withoutCandidates.all())) {
+    for (const leaderless of partitionsAt(state, state.index.withoutCandidates.all())) {
+      const { key, partition } = leaderless
+      // Every verdict would be lossy, so the choice is the operator's.
       if (!isEnabled && partition.lastIsr.complete.length === 0) continue
-      const awaited = awaitedReplicas(state, partition)
-      for (const broker of awaited) addTo(unreported, broker, { ...key, state: partition, deleteBelow: 0 })
-      const obstacles = obstaclesOf(state, partition, awaited)
-      const comparison = comparisonOf(state, topic, partition, finished)
-      const mustDelete = comparison !== null && comparison.best.startOffset < comparison.startOffset
-      if (mustDelete) addTo(unreported, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
-      const timers = this.updateTimers(now, partition, comparison)
-      const isAllowed = comparison !== null && (isEnabled || comparison.verdict !== 'lossy')
-      const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, finished, waitMs) : NEVER
-      const isOverdue = isEnabled && now >= timers.askedAt + reportWaitMs
-      const mayBeUnclean = isOverdue && uncleanElectionAllowed(state, topic)
-      if (isAllowed && (obstacles.length === 0 || now >= until || (mayBeUnclean && !awaitsActiveReplica(state, partition)))) {
-        timers.decidedAt = Math.min(timers.decidedAt, now)
-        // An earlier release deletes nothing, and a full disk cannot store the new log start offset.
-        if (mustDelete && now < timers.decidedAt + reportWaitMs) continue
-        electByLogs(state, topic, partition, comparison, out)
-        this.logElection(now, key, comparison)
-      } else if (!(isOverdue && until === NEVER && this.maybeElectWithoutLogs(now, topic, partition, obstacles, out))) {
-        for (const obstacle of obstacles) addWaiting(waiting, obstacle, key, until)
-      }
+      const facts = this.factsOf(leaderless, round)
+      addRequests(requests, leaderless, facts)
+      const { timing, timers } = timeElection(facts, this.timers.get(partition) ?? noTimers)
+      this.timers.set(partition, timers)
+      const until = this.act(now, leaderless, timing, out)
+      if (until !== null) for (const obstacle of obstaclesOf(state, partition)) addWaiting(waiting, obstacle, key, until)
       if (out.size >= electionsPerRoundMax) break
     }
     this.waiting = [...waiting.values()]
     if (out.size > 0) this.nextRoundAt = now + busyRoundMs
     else this.maybeWarn(now)
-    for (const [broker, keys] of unreported) {
-      const canReport = isOdradekBroker(state.image.brokers.byId(broker)?.features ?? [])
-      if (canReport && (this.requests.get(broker)?.length ?? 0) === 0) this.requests.set(broker, keys)
+    this.refillRequests(requests)
+  }
+
+  private factsOf({ topic, partition }: Leaderless, round: Round): TimingFacts {
+    const { state } = this
+    const awaited = awaitedReplicas(state, partition)
+    const replicas = partition.replicas.map((broker) => ({
+      broker,
+      status: this.statusOf(broker, round),
+      reporting: this.reportingOf(broker, round),
+      isAwaited: awaited.includes(broker),
+    }))
+    return {
+      now: round.now,
+      replicas,
+      comparison: comparisonOf(state, topic, partition, round.finished),
+      hasInSyncDirectory: hasInSyncDirectory(state, partition),
+      isEnabled: round.isEnabled,
+      waitMs: round.waitMs,
+      allowsUnclean: uncleanElectionAllowed(state, topic),
     }
   }
 
-  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null): Timers {
-    let timers = this.timers.get(partition)
-    if (timers === undefined) this.timers.set(partition, (timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER }))
-    const canAsk = partition.replicas.some((it) => this.state.image.brokers.isActive(it))
-    const away = (comparison?.missing ?? []).filter((id) => !this.reporters.has(id))
-    const isSufficient = comparison !== null && comparison.intact.length > 0 && 2 * away.length <= partition.replicas.length
-    timers.askedAt = canAsk ? Math.min(timers.askedAt, now) : NEVER
-    timers.sufficientAt = isSufficient ? Math.min(timers.sufficientAt, now) : NEVER
-    return timers
+  private statusOf(id: NodeId, { now }: Round): Replica['status'] {
+    const { image, sessions } = this.state
+    if (image.brokers.isActive(id)) return 'active'
+    const broker = image.brokers.byId(id)
+    return broker?.fenced === true && sessions.isAlive(now, id, broker.epoch) ? 'starting' : 'down'
   }
 
-  private waitFor(now: Millis, { verdict, missing, logs }: Comparison, finished: readonly NodeId[], waitMs: Millis): Millis {
-    const isStarting = (id: NodeId): boolean => {
-      const broker = this.state.image.brokers.byId(id)
-      return broker?.fenced === true && this.state.sessions.isAlive(now, id, broker.epoch)
+  private reportingOf(id: NodeId, { finished }: Round): Replica['reporting'] {
+    if (finished.includes(id)) return 'finished'
+    return this.reporters.has(id) ? 'begun' : 'none'
+  }
+
+  /** Returns how long the partition waits for its replicas at most, or null if it waits for none. */
+  private act(now: Millis, leaderless: Leaderless, timing: Timing, out: RecordBatch): Millis | null {
+    switch (timing.situation) {
+      case 'all-reported':
+      case 'wait-expired':
+      case 'unclean-allowed':
+        electByLogs(this.state, leaderless.topic, leaderless.partition, timing.comparison, out)
+        this.logElection(now, leaderless.key, timing.comparison, timing.situation)
+        return null
+      case 'winner-deletes':
+        return null
+      case 'unclean-without-logs':
+      case 'cannot-report':
+        return this.maybeElectWithoutLogs(now, leaderless, timing.situation, out) ? null : NEVER
+      case 'waiting':
+        return timing.until
+      default:
+        return unreachable(timing)
     }
-    const isMinority = logs.filter((it) => !missing.includes(it.broker)).length < missing.length
-    if (verdict === 'lossy' || isMinority || missing.some(isStarting)) return longWaitFactor * waitMs
-    return missing.every((id) => finished.includes(id)) ? Math.min(waitMs, reportWaitMs) : waitMs
   }
 
-  /** The brokers that have had the time to report, so that their other logs are corrupt or offline. */
+  private refillRequests(requests: ReadonlyMap<NodeId, LogRequest[]>): void {
+    for (const [broker, logs] of requests) {
+      const canReport = isOdradekBroker(this.state.image.brokers.byId(broker)?.features ?? [])
+      if (canReport && (this.requests.get(broker)?.length ?? 0) === 0) this.requests.set(broker, logs)
+    }
+  }
+
+  /** Also forgets the reporters that have gone or restarted. */
   private finishedReporters(now: Millis): readonly NodeId[] {
     const { brokers } = this.state.image
     for (const [id, it] of this.reporters)
@@ -191,36 +231,34 @@ export class UncleanRecovery {
     return [...this.reporters].flatMap(([id, { since }]) => (now >= since + reportWaitMs ? id : []))
   }
 
-  /**
-   * Stops waiting if the topic allows unclean elections, or if a broker of an earlier release keeps a sole replica, or the last ISR member
-   * of a cluster without ELR, from leading. Returns whether it has elected a leader.
-   */
+  /** Elects as Kafka does, from the metadata alone. Returns whether that has found a leader. */
   private maybeElectWithoutLogs(
     now: Millis,
-    topic: TopicImage,
-    partition: PartitionImage,
-    obstacles: readonly Obstacle[],
+    { topic, partition }: Leaderless,
+    timing: 'unclean-without-logs' | 'cannot-report',
     out: RecordBatch,
   ): boolean {
     const { state } = this
-    const isAllowed = uncleanElectionAllowed(state, topic)
-    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && !brokers.some((id) => this.reporters.has(id))))
-      return false
     const context = { ...changeContext(state, topic, partition), comparesLogs: () => false, tracksLastIsr: false }
-    const change = partitionChange(partition, { election: isAllowed ? 'unclean' : 'online' }, context)
+    const change = partitionChange(partition, { election: timing === 'unclean-without-logs' ? 'unclean' : 'online' }, context)
     if (change?.leader === undefined || change.leader < 0) return false
     out.add('partitionChange', change)
     const name = this.nameOf(partition)
     const message = `Unclean leader election for ${name}: electing broker ${change.leader} without comparing the logs. Acknowledged records may be lost.`
-    this.log?.write('warn', 'unclean-recovery', message, { partition: name })
+    this.log?.write('warn', 'unclean-recovery', message, { partition: name, timing })
     this.electedAt.set(name, now)
     return true
   }
 
-  private logElection(now: Millis, key: PartitionKey, { best, logs, missing, situation, verdict }: Comparison): void {
+  private logElection(
+    now: Millis,
+    key: PartitionKey,
+    { best, logs, missing, situation, verdict }: Comparison,
+    timing: ReasonToElect,
+  ): void {
     const partition = this.nameOf(key)
     const ends = logs.map((it) => `${it.endOffset} (epoch ${it.lastEpoch}) on broker ${it.broker}`).join(', ')
-    const fields = { partition, leader: best.broker, endOffset: best.endOffset, situation }
+    const fields = { partition, leader: best.broker, endOffset: best.endOffset, situation, timing }
     if (verdict !== 'lossy') {
       const without = missing.length === 0 ? '' : `, without the log of broker ${missing.join(' and ')}`
       const text = `Electing broker ${best.broker} as leader of ${partition}${without}. The in-sync replicas fsynced their records, and show no loss. Log end offsets: ${ends}.`
@@ -269,6 +307,13 @@ export class UncleanRecovery {
   private nameOf({ topicId, partition }: PartitionKey): string {
     return partitionName(this.state.image.topics.byId(topicId)?.name ?? topicId, partition)
   }
+}
+
+/** A log may delete records before it is certain to win, because another replica has deleted them already. */
+function addRequests(byBroker: Map<NodeId, LogRequest[]>, { key, partition }: Leaderless, { replicas, comparison }: TimingFacts): void {
+  for (const { broker, isAwaited } of replicas) if (isAwaited) addTo(byBroker, broker, { ...key, state: partition, deleteBelow: 0 })
+  if (comparison !== null && mustDelete(comparison))
+    addTo(byBroker, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
 }
 
 function addWaiting(byCause: Map<string, Waiting>, obstacle: Obstacle, key: PartitionKey, until: Millis): void {

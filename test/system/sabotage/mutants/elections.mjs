@@ -5,6 +5,7 @@ const cluster = [{ test: 'broker/cluster-tests/durability/durable-elections.test
 const registration = 'controller/state/brokers/broker-registration.ts'
 const compare = 'controller/state/unclean-recovery/compare-logs.ts'
 const recovery = 'controller/state/unclean-recovery/unclean-recovery.ts'
+const timing = 'controller/state/unclean-recovery/election-timing.ts'
 const claim = 'broker/replicas/flush-claim.ts'
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -41,7 +42,7 @@ export const electionMutants = [
     name: 'a minority of the replicas ends the wait',
     history: 'Hosts take minutes longer to boot than others',
     rule: 'D-1',
-    edits: [{ file: recovery, find: '2 * away.length', replace: 'away.length' }],
+    edits: [{ file: timing, find: '2 * away.length', replace: 'away.length' }],
     detectors: controller,
   },
   {
@@ -71,7 +72,7 @@ export const electionMutants = [
     name: 'an election brings deleted records back',
     history: 'The longest log can have missed a DeleteRecords',
     rule: 'D-1',
-    edits: [{ file: recovery, find: 'comparison.best.startOffset < comparison.startOffset', replace: 'false' }],
+    edits: [{ file: timing, find: 'best.startOffset < startOffset', replace: 'false' }],
     detectors: cluster,
   },
   {
