@@ -6,7 +6,7 @@
 /** @type {Record<string, string[]>} */
 export const testsByFile = {
   // Which log wins after a data loss
-  'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/unclean-recovery.test.ts'],
+  'src/controller/state/unclean-recovery/compare-logs.ts': ['src/controller/state/unclean-recovery/compare-logs.test.ts'],
   'src/controller/state/unclean-recovery/election-timing.ts': ['src/controller/state/unclean-recovery/election-timing.test.ts'],
 
   // Who is in the ISR, and who may lead

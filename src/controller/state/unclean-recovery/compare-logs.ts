@@ -7,7 +7,8 @@
 //  - A flipped bit has raised its last epoch, which no CRC covers, to a value that no other log ends with.
 //  - Both have happened, and two other intact logs have the records, one of them complete.
 //
-// Beyond these faults, the most advanced log wins, and a loss may go unreported.
+// Beyond these faults a loss may go unreported, as it may if a log has silently lost its oldest records, which looks like a deletion.
+// A lossy verdict names the most advanced log.
 //
 // A log is *intact* if its replica was last in sync, and nothing shows damage. It is *complete* if the metadata also proves that the replica
 // had every committed record. The steps: rank the logs, drop the outvoted ones, choose the winner, and classify the evidence for it.
@@ -69,6 +70,8 @@ export type Situation =
   | 'outdated-metadata'
   /** The previous election was lossy, and its leader has not recovered. */
   | 'still-recovering'
+  /** The winner ends in another epoch than the only complete log. Either that log has lost its tail, or the winner has diverged. */
+  | 'unproven-epoch'
   /** No second log confirms the best intact one, and a replica that could do so may still report. */
   | 'unconfirmed'
   /** The best intact log has an epoch of its own, and another intact log is longer. No further log can settle that. */
@@ -84,6 +87,7 @@ const verdicts: Readonly<Record<Situation, Verdict>> = {
   'no-complete-log': 'lossy',
   'outdated-metadata': 'lossy',
   'still-recovering': 'lossy',
+  'unproven-epoch': 'lossy',
   unconfirmed: 'lossy',
   'disputed-epoch': 'partial',
   'log-passed-over': 'partial',
@@ -117,7 +121,7 @@ export function compareLogs(facts: ComparisonFacts): Comparison | null {
   const ranking = rank(facts)
   const { logs, intact, complete } = ranking
   const candidates = logs.filter((it) => !isOutvoted(it, ranking, facts))
-  // A log that ranks at least as high as a complete one has every committed record too.
+  // The best intact log is the one to beat, but only a complete log gives it that authority.
   const reference = complete.length === 0 ? undefined : candidates.find((it) => intact.includes(it))
   const best = reference === undefined ? candidates[0] : candidates.find((it) => mayReplace(it, reference))
   if (best === undefined) return null
@@ -177,12 +181,26 @@ function isMissing(broker: NodeId, { logs, withoutDirectory }: ComparisonFacts):
 }
 
 /** Whether the log must not win, whatever its rank. It takes two other logs, because one of them may be on the bad disk. */
-function isOutvoted(log: ReplicaLog, { logs, intact, complete }: Ranking, facts: ComparisonFacts): boolean {
+function isOutvoted(log: ReplicaLog, ranking: Ranking, facts: ComparisonFacts): boolean {
+  const { logs, intact, complete } = ranking
   const rivals = rivalsOf(log, logs)
-  // An epoch that the controller never issued is already suspect, so any two logs count.
+  // Any two longer logs refute an epoch that was never issued. The last ISR cannot, because the metadata may be outdated.
   if (log.lastEpoch > facts.leaderEpoch) return rivals.length >= 2
+  if (complete.length >= 2 && hasUnprovenEpoch(log, ranking)) return true
   const intactRivals = rivals.filter((it) => intact.includes(it))
   return intactRivals.length >= 2 && intactRivals.some((it) => complete.includes(it))
+}
+
+/**
+ * Whether the log may have diverged from the committed records. A later epoch does not exclude that: the next leader can commit records of
+ * earlier epochs without writing one of its own (figure 8 of the Raft paper). Only a complete log with the same last epoch does.
+ */
+function hasUnprovenEpoch(log: ReplicaLog, { intact, complete }: Ranking): boolean {
+  if (complete.includes(log)) return false
+  // A log without an epoch is empty, so it neither confirms nor contradicts another.
+  const withEpoch = intact.filter((it) => it.lastEpoch >= 0)
+  if (withEpoch.some((it) => complete.includes(it) && it.lastEpoch === log.lastEpoch)) return false
+  return withEpoch.some((it) => it.lastEpoch !== log.lastEpoch)
 }
 
 /** The longer logs, if no other log ends with the same epoch. A flipped bit may then have raised the epoch of a log that is behind. */
@@ -205,12 +223,14 @@ function classify(
   best: ReplicaLog,
   reference: ReplicaLog | undefined,
   missing: readonly NodeId[],
-  { logs, intact }: Ranking,
+  ranking: Ranking,
   facts: ComparisonFacts,
 ): Situation {
+  const { logs, intact } = ranking
   if (reference === undefined) return 'no-complete-log'
   if (hasUnissuedEpoch(best, facts)) return 'outdated-metadata'
   if (facts.isRecovering) return 'still-recovering'
+  if (hasUnprovenEpoch(best, ranking)) return 'unproven-epoch'
   const isDisputed = rivalsOf(reference, logs).some((it) => intact.includes(it))
   // One disk cannot show that it has kept what it fsynced.
   const needsConfirmation = intact.length < 2 || isDisputed
@@ -238,7 +258,11 @@ export function assertPromise({ best, verdict, startOffset }: Comparison, facts:
   assert(startOffset <= best.endOffset, 'an election deletes only records that the winner has')
   if (verdict === 'lossy') return
   const complete = facts.logs.filter((it) => facts.lastIsr.complete.includes(it.broker) && isIntact(it, facts))
-  assert(complete.length > 0, 'an election without loss needs a complete log')
+  const isContinued = ({ lastEpoch, endOffset }: ReplicaLog): boolean => {
+    if (lastEpoch < 0) return true
+    return lastEpoch === best.lastEpoch && endOffset <= best.endOffset
+  }
+  assert(complete.some(isContinued), 'a winner without loss continues a complete log')
   assert(!best.isDamaged, 'a damaged log never wins without loss')
   if (verdict === 'complete') assert(facts.logs.length === facts.replicas.length, 'a clean election compares all logs')
 }

@@ -1,5 +1,6 @@
 // Bugs in the elections that follow a power loss (decision 0013).
 const controller = [{ test: 'controller/state/unclean-recovery/unclean-recovery.test.ts' }]
+const comparison = [{ test: 'controller/state/unclean-recovery/compare-logs.test.ts' }]
 const cluster = [{ test: 'broker/cluster-tests/durability/durable-elections.test.ts' }]
 
 const registration = 'controller/state/brokers/broker-registration.ts'
@@ -57,7 +58,7 @@ export const electionMutants = [
     history: 'No CRC covers the leader epoch of a batch',
     rule: 'D-1',
     edits: [{ file: compare, find: 'log.endOffset > reference.endOffset', replace: 'log.endOffset >= 0' }],
-    detectors: controller,
+    detectors: comparison,
   },
   {
     name: 'a late replica drops its surplus',
@@ -122,6 +123,6 @@ export const electionMutants = [
     history: 'The metadata is then outdated, and its last ISR proves nothing',
     rule: 'D-1',
     edits: [{ file: compare, find: 'hasUnissuedEpoch(best, facts)', replace: 'false' }],
-    detectors: controller,
+    detectors: comparison,
   },
 ]

@@ -1,0 +1,342 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Prng } from '../../../base/prng.ts'
+import { ModelledLog, type ModelledRecord } from '../../../sim/elections/modelled-log.ts'
+import { assertPromise, compareLogs, type Comparison, type ComparisonFacts, type ReplicaLog } from './compare-logs.ts'
+
+interface Replica {
+  readonly id: number
+  log: ModelledLog
+  /** How far it has fetched from the current leader. */
+  fetched: number
+}
+
+/** The truth: a partition that replicates by Kafka's rules, until all brokers lose power. */
+class History {
+  readonly replicas: readonly Replica[]
+  committed: readonly ModelledRecord[] = []
+  /** The ids of the records that a client has deleted. */
+  readonly deleted = new Set<number>()
+  isr: readonly Replica[]
+  /** The members of any ISR since the last lossy election. */
+  wasInSync: readonly Replica[]
+  leaderEpoch = 0
+  lossyEpoch = -1
+  private leader: Replica
+  private nextId = 0
+  private readonly random: Prng
+
+  constructor(random: Prng) {
+    this.random = random
+    this.replicas = Array.from({ length: random.pick([2, 3, 3, 3, 4, 5]) }, (_, id) => ({ id, log: new ModelledLog(), fetched: 0 }))
+    this.isr = this.wasInSync = this.replicas
+    this.leader = random.pick(this.replicas)
+    const steps = ['append', 'append', 'fetch', 'fetch', 'replicate', 'shrink', 'delete', 'elect', 'elect', 'lose'] as const
+    const enabled = ['append' as const, ...steps.filter(() => random.chance(0.7))]
+    for (let step = random.below(25); step > 0; step -= 1) {
+      this[random.pick(enabled)]()
+      this.commit()
+    }
+  }
+
+  append(): void {
+    for (let count = this.random.between(1, 3); count > 0; count -= 1)
+      this.leader.log.append({ id: this.nextId++, epoch: this.leaderEpoch })
+  }
+
+  fetch(follower = this.random.pick(this.replicas), count = this.random.below(4)): void {
+    if (follower === this.leader) return
+    follower.log.fetch(this.leader.log, count)
+    follower.fetched = follower.log.endOffset
+    if (follower.fetched < this.leader.log.endOffset || this.isr.includes(follower)) return
+    this.isr = [...this.isr, follower]
+    this.wasInSync = [...this.wasInSync, follower]
+  }
+
+  replicate(): void {
+    for (const follower of this.isr) this.fetch(follower, Infinity)
+  }
+
+  shrink(): void {
+    const lagging = this.random.pick(this.replicas)
+    if (lagging !== this.leader) this.isr = this.isr.filter((it) => it !== lagging)
+  }
+
+  delete(): void {
+    const { log } = this.leader
+    log.startOffset = Math.max(log.startOffset, this.committed.length - this.random.below(3))
+    for (const { id } of log.records.slice(0, log.startOffset)) this.deleted.add(id)
+  }
+
+  /** Epochs are even, so that a flipped bit gives an epoch without records. */
+  elect(leader = this.random.pick(this.isr)): void {
+    const previous = this.leader
+    this.leader = leader
+    this.leaderEpoch += 2
+    for (const replica of this.replicas) replica.fetched = 0
+    if (previous !== leader && this.random.chance(0.5)) this.isr = this.isr.filter((it) => it !== previous)
+  }
+
+  /** An earlier lossy election. */
+  lose(): void {
+    const leader = this.random.pick(this.replicas)
+    leader.log.loseTail(0, this.random)
+    this.isr = this.wasInSync = [leader]
+    this.elect(leader)
+    this.lossyEpoch = this.leaderEpoch
+    this.committed = leader.log.records
+  }
+
+  private commit(): void {
+    const highWatermark = Math.min(...this.isr.map((it) => (it === this.leader ? it.log.endOffset : it.fetched)))
+    if (highWatermark > this.committed.length) this.committed = this.leader.log.records.slice(0, highWatermark)
+  }
+}
+
+const knownFaults = ['away', 'away', 'unreadable', 'replaced', 'damaged', 'unflushed', 'no claim', 'lower min ISR'] as const
+type Fault = (typeof knownFaults)[number] | 'none' | 'lost tail' | 'raised epoch' | 'lost tail and raised epoch'
+
+interface Survivor extends Replica {
+  readonly fault: Fault
+  readonly listed: 'complete' | 'presumed' | null
+}
+
+/** Damages the replicas. At most one disk hides its damage. */
+function blackout(history: History, random: Prng): readonly Survivor[] {
+  const faultRate = random.pick([0, 0.3])
+  const bad = random.chance(0.5) ? random.pick(history.replicas) : null
+  return history.replicas.map((replica) => {
+    const known = random.chance(faultRate) ? random.pick(knownFaults) : 'none'
+    const fault: Fault = replica === bad ? random.pick(['lost tail', 'raised epoch', 'lost tail and raised epoch']) : known
+    const log = fault === 'replaced' ? new ModelledLog() : replica.log
+    if (fault === 'damaged' || fault === 'unflushed' || fault.includes('lost tail')) log.loseTail(0, random)
+    if (fault.includes('raised epoch')) log.raiseLastEpoch(log.lastEpoch + random.pick([1, 3, 5, 1_023]))
+    return { ...replica, log, fault, listed: listOf(replica, fault, history, random) }
+  })
+}
+
+/** The controller may know less than is true. */
+function listOf(replica: Replica, fault: Fault, { isr, wasInSync }: History, random: Prng): Survivor['listed'] {
+  if (fault === 'unflushed' || !wasInSync.includes(replica)) return null
+  if (fault === 'no claim') return 'presumed'
+  // The leader has committed records without it, while the controller thought that it could not.
+  if (fault === 'lower min ISR') return 'complete'
+  return isr.includes(replica) ? random.pick(['complete', 'complete', 'complete', 'presumed']) : random.pick(['presumed', null])
+}
+
+function factsOf({ leaderEpoch, lossyEpoch }: History, survivors: readonly Survivor[]): ComparisonFacts {
+  const ids = (isWanted: (it: Survivor) => boolean): number[] => survivors.filter(isWanted).map((it) => it.id)
+  const logs = survivors.filter(hasReported).map(({ id, log: { startOffset, endOffset, lastEpoch }, fault }) => {
+    const minIsr = fault === 'lower min ISR' ? 1 : fault === 'no claim' ? -1 : 2
+    return { broker: id, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged: fault === 'damaged', minIsr }
+  })
+  return {
+    replicas: ids(() => true),
+    logs,
+    lastIsr: { complete: ids((it) => it.listed === 'complete'), presumed: ids((it) => it.listed === 'presumed'), isInDoubt: false },
+    tracksLastIsr: true,
+    leaderEpoch: leaderEpoch + 2,
+    lossyEpoch,
+    isRecovering: false,
+    minIsr: 2,
+    withoutDirectory: ids((it) => it.fault === 'replaced'),
+    finished: ids((it) => it.fault !== 'away'),
+    preferred: 0,
+  }
+}
+
+const hasReported = ({ fault }: Survivor): boolean => fault !== 'away' && fault !== 'unreadable'
+/** It was in sync, and its disk is good. */
+const isSound = ({ fault, listed }: Survivor): boolean => listed !== null && (fault === 'none' || fault === 'no claim')
+
+/** Whether the faults are within those that the promise names. */
+function isCovered(survivors: readonly Survivor[], { committed, deleted }: History): boolean {
+  const bad = survivors.find((it) => it.fault.includes('lost tail'))
+  if (bad === undefined) return true
+  const sound = survivors.filter(isSound)
+  if (sound.length === 0) return survivors.some((it) => it.fault === 'away' && it.listed !== null)
+  const holders = sound.filter((it) => it.log.has(committed, deleted))
+  if (bad.fault === 'lost tail') return holders.length > 0
+  return holders.length >= 2 && holders.some((it) => it.listed === 'complete')
+}
+
+function checkElection(history: History, survivors: readonly Survivor[], { best, verdict, startOffset }: Comparison): string | null {
+  const { committed, deleted } = history
+  const sound = survivors.filter(isSound)
+  const complete = sound.filter((it) => it.listed === 'complete')
+  if (verdict === 'lossy') {
+    const isOrdinary = survivors.every((it) => it.fault === 'none')
+    return isOrdinary && complete.length >= 2 ? 'a power loss raises a false alarm' : null
+  }
+  if (verdict === 'complete' && !survivors.every(hasReported)) return 'a late replica would drop its records'
+  if (!isCovered(survivors, history)) return null
+  if (survivors[best.broker]?.log.has(committed, deleted) !== true) return 'a committed record is lost'
+  if (committed.slice(0, startOffset).some((it) => !deleted.has(it.id))) return 'the election deletes a record'
+  return sound.some((it) => it.log.startOffset > startOffset) ? 'a deleted record returns' : null
+}
+
+test('a verdict without loss keeps every committed record, and no deleted one', () => {
+  const seen = new Set<string>()
+  for (let seed = 1; seed <= 30_000; seed += 1) {
+    const random = new Prng(seed)
+    const history = new History(random)
+    const survivors = blackout(history, random)
+    const comparison = compareLogs(factsOf(history, survivors))
+    assert.equal(comparison !== null, survivors.some(hasReported))
+    if (comparison === null) continue
+    seen.add(comparison.situation)
+    const problem = checkElection(history, survivors, comparison)
+    if (problem === null) continue
+    const logs = survivors.map((it) => `${it.id} (${it.listed}, ${it.fault}): ${it.log.toString()}`).join('\n')
+    assert.fail(
+      `seed ${seed}: ${problem}. ${comparison.best.broker} wins (${comparison.situation}); ${history.committed.length} committed.\n${logs}`,
+    )
+  }
+  // The histories have neither older metadata nor an unfinished recovery, but a flipped bit looks like the former.
+  const expected = [
+    'no-complete-log',
+    'outdated-metadata',
+    'unproven-epoch',
+    'unconfirmed',
+    'disputed-epoch',
+    'log-passed-over',
+    'log-missing',
+    'all-compared',
+  ]
+  assert.deepEqual(seen, new Set(expected))
+})
+
+test('no reports break the assertions, however inconsistent', () => {
+  const random = new Prng(1)
+  const some = (): number[] => [1, 2, 3, 4].filter(() => random.chance(0.6))
+  const number = (): number => random.between(-2, 4)
+  for (let round = 0; round < 10_000; round += 1) {
+    const logs = some().map((broker) => {
+      const offsets = { startOffset: number(), endOffset: number(), lastEpoch: number(), highestEpoch: number() }
+      return { broker, ...offsets, isDamaged: random.chance(0.2), minIsr: random.pick([-1, 0, 2, 2, 9]) }
+    })
+    const lastIsr = { complete: some(), presumed: some(), isInDoubt: false }
+    const lists = { withoutDirectory: random.chance(0.2) ? some() : [], finished: some() }
+    const facts = { ...example({}), ...lists, replicas: [1, 2, 3, 4], logs, lastIsr, leaderEpoch: 3, lossyEpoch: number() }
+    assert.equal(compareLogs({ ...facts, tracksLastIsr: random.chance(0.5) }) === null, logs.length === 0)
+  }
+})
+
+type Logs = Readonly<Record<number, Partial<ReplicaLog>>>
+
+const at = (lastEpoch: number, endOffset: number, startOffset = 0) => ({ lastEpoch, highestEpoch: lastEpoch, endOffset, startOffset })
+const listed = (complete: number[], presumed: number[] = []) => ({ lastIsr: { complete, presumed, isInDoubt: false } })
+const notDurable = { ...listed([]), tracksLastIsr: false }
+const damaged = { isDamaged: true }
+
+/** Brokers 1 and 2 are complete, and broker 3 was out of sync. The controller has issued the epochs up to 7. */
+function example(logs: Logs, overrides: Partial<ComparisonFacts> = {}): ComparisonFacts {
+  return {
+    replicas: [1, 2, 3],
+    logs: Object.entries(logs).map(([broker, log]) => ({ broker: Number(broker), ...at(5, 9), isDamaged: false, minIsr: 2, ...log })),
+    ...listed([1, 2]),
+    tracksLastIsr: true,
+    leaderEpoch: 7,
+    lossyEpoch: -1,
+    isRecovering: false,
+    minIsr: 2,
+    withoutDirectory: [],
+    finished: [],
+    preferred: undefined,
+    ...overrides,
+  }
+}
+
+const five = { replicas: [1, 2, 3, 4, 5] }
+
+/** The name, the logs, the winner with its situation and start offset, and further facts. */
+const cases: readonly (readonly [string, Logs, string, Partial<ComparisonFacts>?])[] = [
+  [
+    'two complete logs beat the uncommitted records of a deposed leader with a later epoch',
+    { 1: {}, 2: {}, 3: at(6, 12) },
+    '1 log-passed-over 0',
+  ],
+  ['they also beat two logs that share that epoch', { 1: {}, 2: {}, 3: at(6, 12), 4: at(6, 12), 5: {} }, '1 log-passed-over 0', five],
+  ['they beat such a leader if it is presumed to be in sync', { 1: {}, 2: {}, 3: at(6, 9) }, '1 log-passed-over 0', listed([1, 2], [3])],
+  ['they beat an empty log from before a lossy election', { 1: {}, 2: {}, 3: at(-1, 20, 20) }, '1 log-passed-over 0', { lossyEpoch: 4 }],
+  ['they do so even if one of them has lost all records', { 1: at(-1, 0), 2: {}, 3: at(-1, 20, 20) }, '2 log-passed-over 0'],
+  ['one complete log cannot refute a later epoch', { 1: {}, 2: {}, 3: at(6, 12) }, '3 unproven-epoch 0', listed([1])],
+  ['the first epoch counts like any other', { 1: at(0, 9), 2: at(0, 9), 3: at(1, 12) }, '1 log-passed-over 0'],
+  ['a longer log with the epoch of a complete one wins', { 1: at(0, 9), 2: at(0, 9), 3: at(0, 12) }, '3 all-compared 0'],
+  [
+    'complete logs without an epoch contradict no log',
+    { 1: at(-1, 9, 9), 2: at(-1, 9, 9), 3: at(5, 9, 9) },
+    '3 all-compared 9',
+    listed([1, 2], [3]),
+  ],
+  ['a later epoch alone does not beat the only complete log', { 1: {}, 2: at(4, 3), 3: at(6, 9) }, '1 log-passed-over 0', listed([1])],
+  ['a longer log that is damaged does not win', { 1: {}, 2: {}, 3: { ...at(5, 12), ...damaged } }, '1 log-passed-over 0'],
+  ['a longer log with an unissued epoch may show restored metadata', { 1: {}, 2: {}, 3: at(8, 12) }, '3 outdated-metadata 0'],
+  ['the latest issued epoch can be outvoted', { 1: {}, 2: {}, 3: at(7, 12) }, '1 log-passed-over 0'],
+  ['an unfinished recovery stays lossy', { 1: {}, 2: {}, 3: {} }, '1 still-recovering 0', { isRecovering: true }],
+  ['any two longer logs outvote an unissued epoch', { 1: at(8, 3), 2: {}, 3: {} }, '2 no-complete-log 0', notDurable],
+  ['one longer log does not', { 1: at(8, 3), 2: {}, 3: at(5, 3) }, '1 no-complete-log 0', notDurable],
+  ['two presumed logs do not outvote a complete one', { 1: at(6, 3), 2: {}, 3: {} }, '1 disputed-epoch 0', listed([1], [2, 3])],
+  ['a dispute waits for a replica that was in sync', { 1: at(6, 3), 2: {} }, '1 unconfirmed 0', listed([1, 2, 3])],
+  ['a log that was out of sync disputes nothing', { 1: at(6, 3), 2: at(4, 2), 3: {} }, '1 all-compared 0'],
+  ['one log needs no second one if the others were out of sync', { 1: {} }, '1 log-missing 0', listed([1])],
+  ['or if the other has lost its directory', { 1: {} }, '1 log-missing 0', { withoutDirectory: [2] }],
+  ['or if the other is unreadable', { 1: {} }, '1 log-missing 0', { finished: [2] }],
+  ['two logs need no third one', { 1: {}, 2: {} }, '1 log-missing 0', listed([1, 2, 3])],
+  ['a replaced disk counts as missing', { 1: {}, 2: {}, 3: at(-1, 0) }, '1 log-missing 0', { withoutDirectory: [3] }],
+  [
+    'min ISR is at most the number of replicas',
+    { 1: { minIsr: 3 }, 2: { minIsr: -1 } },
+    '1 log-missing 0',
+    { minIsr: 4, ...listed([1, 2, 3]) },
+  ],
+  ['a min ISR of 0 is too low', { 1: { minIsr: 0 } }, '1 no-complete-log 0'],
+  ['a log that ends below the start of another is behind', { 1: at(6, 4), 2: at(5, 9, 6) }, '2 no-complete-log 6', notDurable],
+  ['the start of a log without an epoch counts', { 1: {}, 2: at(-1, 20, 20) }, '2 no-complete-log 20', { ...notDurable, lossyEpoch: 5 }],
+  [
+    'the start of a log from the lossy epoch counts',
+    { 1: at(6, 4), 2: at(5, 9, 6) },
+    '2 no-complete-log 6',
+    { ...notDurable, lossyEpoch: 5 },
+  ],
+  ['the start of an earlier log does not', { 1: at(6, 4), 2: at(0, 9, 6) }, '1 no-complete-log 0', { ...notDurable, lossyEpoch: 5 }],
+  ['the winner adopts the deletion of any log with its epoch', { 1: {}, 2: {}, 3: { ...at(5, 7, 3), ...damaged } }, '1 all-compared 3'],
+  ['it does not if the topic is not durable', { 1: {}, 2: at(5, 7, 3) }, '1 no-complete-log 0', notDurable],
+  ['a damaged log loses a tie', { 1: damaged, 2: {} }, '2 no-complete-log 0', notDurable],
+  ['an intact log wins a tie', { 1: {}, 2: {}, 3: {} }, '2 all-compared 0', listed([2, 3])],
+  ['a replaced directory loses a tie', { 1: {}, 2: {} }, '2 no-complete-log 0', { ...notDurable, withoutDirectory: [1] }],
+  ['a log that has deleted more wins a tie', { 1: {}, 2: at(5, 9, 3), 3: {} }, '2 all-compared 3'],
+  ['the preferred replica wins a tie', { 1: {}, 2: {}, 3: {} }, '2 all-compared 0', { preferred: 2 }],
+]
+for (const [name, logs, expected, overrides] of cases) {
+  test(name, () => {
+    const comparison = compareLogs(example(logs, overrides))
+    assert.equal(`${comparison?.best.broker} ${comparison?.situation} ${comparison?.startOffset}`, expected)
+  })
+}
+
+test('each situation has its verdict', () => {
+  const verdicts = new Map(
+    cases.map(([, logs, , overrides]) => compareLogs(example(logs, overrides))).map((it) => [it?.situation, it?.verdict]),
+  )
+  const having = (verdict: string) => new Set([...verdicts].flatMap(([situation, it]) => (it === verdict ? situation : [])))
+  assert.deepEqual(having('complete'), new Set(['all-compared']))
+  assert.deepEqual(having('partial'), new Set(['disputed-epoch', 'log-passed-over', 'log-missing']))
+  assert.equal(having('lossy').size, 5)
+})
+
+test('the assertions refuse a wrong winner, verdict or start offset', () => {
+  const elect =
+    (logs: Logs, changes: Partial<Comparison> = {}) =>
+    () => {
+      const facts = example(logs)
+      const [comparison, best] = [compareLogs(facts), facts.logs.at(-1)]
+      assert.ok(comparison !== null && best !== undefined)
+      assertPromise({ ...comparison, best, verdict: 'partial', ...changes }, facts)
+    }
+  assert.throws(elect({ 1: {} }, { startOffset: 10 }), /deletes only records/)
+  assert.throws(elect({ 1: {} }, { verdict: 'complete' }), /compares all logs/)
+  assert.throws(elect({ 1: {}, 3: damaged }), /damaged log/)
+  for (const logs of [{ 3: {} }, { 1: damaged, 3: {} }, { 1: {}, 3: at(5, 8) }, { 1: at(0, 9), 3: at(6, 12) }])
+    assert.throws(elect(logs), /continues a complete log/)
+})
