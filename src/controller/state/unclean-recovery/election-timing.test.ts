@@ -150,6 +150,11 @@ test('a winner has five seconds to delete records, from the time that the electi
   assert.deepEqual(situations(factsOf(twoOfThree, 0), deleting(10_000), deleting(14_999), deleting(15_000)), expected)
 })
 
+test('the time to delete records starts again for another winner, and after an interruption', () => {
+  assert.equal(situations(deleting(0), deleting(5_000, 1)).at(-1), 'winner-deletes')
+  assert.equal(situations(deleting(0), factsOf(twoOfThree, 1_000), deleting(5_000)).at(-1), 'winner-deletes')
+})
+
 test('no facts or timers break the assertions, however inconsistent', () => {
   const random = new Prng(1)
   const time = (): number => random.pick([...times, NEVER])

@@ -10,7 +10,7 @@
 // Otherwise the partition waits without limit, for its replicas or for an operator. With `odradek.unclean.recovery.enable=false`, so does
 // every election that may lose records. A winner first gets `reportWaitMs` to delete the records that other replicas have deleted.
 import { assert } from '../../../base/assert.ts'
-import { type Millis, NEVER, type NodeId } from '../../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { Comparison } from './compare-logs.ts'
 
 /** The time that a running broker needs at most to act on a request and report its log. */
@@ -51,12 +51,13 @@ export interface Timers {
   readonly askedAt: Millis
   /** The reports suffice for an election without the other replicas. */
   readonly sufficientAt: Millis
-  /** The election waits only for its winner to delete records. */
+  /** The election of `winner` is due. */
   readonly decidedAt: Millis
+  readonly winner: NodeId
 }
 
 /** For a new state of the partition, and under a new active controller. */
-export const noTimers: Timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER }
+export const noTimers: Timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER, winner: NO_NODE }
 
 /** The situations in which the winner of the comparison leads now. */
 export type ReasonToElect =
@@ -85,11 +86,12 @@ export function timeElection(facts: TimingFacts, previous: Timers): { readonly t
   const askedAt = since(replicas.some(isActive), previous.askedAt)
   const sufficientAt = since(areReportsSufficient(facts), previous.sufficientAt)
   const due = classify(facts, askedAt, sufficientAt)
-  const decidedAt = 'comparison' in due ? Math.min(previous.decidedAt, now) : previous.decidedAt
+  const winner = facts.comparison?.best.broker ?? NO_NODE
+  const decidedAt = since('comparison' in due, winner === previous.winner ? previous.decidedAt : NEVER)
   // The wait is limited, because an earlier release deletes nothing, and a full disk cannot store the new log start offset.
   const isDeleting = 'comparison' in due && mustDelete(due.comparison) && now < decidedAt + reportWaitMs
   const timing: Timing = isDeleting ? { situation: 'winner-deletes' } : due
-  const timers = { askedAt, sufficientAt, decidedAt }
+  const timers = { askedAt, sufficientAt, decidedAt, winner }
   assertPromise(timing, timers, facts)
   return { timing, timers }
 }
