@@ -255,6 +255,12 @@ for (const elr of [true, false]) {
     assert.equal(outcome(controller, { ...withoutThird, 3: {} }), '2 partial')
   })
 
+  test(named('a last leader with a replaced disk counts as back, although it has no log'), () => {
+    const controller = blackout(durable({ elr }), [2])
+    restart(controller, 3, [directory(3, 1)])
+    assert.equal(outcome(controller, { 2: at(0, 9), 3: { partitionEpoch: -1 } }), '2 lossy late')
+  })
+
   test(named('neither setting for unclean elections prevents the comparison'), () => {
     const [disabled, allowed] = [durable({ elr }), durable({ elr })]
     configure(disabled, '', 'odradek.unclean.recovery.enable', 'false')

@@ -150,7 +150,7 @@ export class UncleanRecovery {
       // Every verdict would be lossy, so the choice is the operator's.
       if (!isEnabled && partition.lastIsr.complete.length === 0) continue
       const facts = this.factsOf(leaderless, round)
-      addRequests(requests, leaderless, facts)
+      addRequests(requests, leaderless, facts.comparison)
       const { timing, timers } = timeElection(facts, this.timers.get(partition) ?? noTimers)
       this.timers.set(partition, timers)
       const until = this.act(now, leaderless, timing, out)
@@ -309,9 +309,11 @@ export class UncleanRecovery {
   }
 }
 
-/** A log may delete records before it is certain to win, because another replica has deleted them already. */
-function addRequests(byBroker: Map<NodeId, LogRequest[]>, { key, partition }: Leaderless, { replicas, comparison }: TimingFacts): void {
-  for (const { broker, isAwaited } of replicas) if (isAwaited) addTo(byBroker, broker, { ...key, state: partition, deleteBelow: 0 })
+function addRequests(byBroker: Map<NodeId, LogRequest[]>, { key, partition }: Leaderless, comparison: Comparison | null): void {
+  // A broker without the log is asked too, because only its response shows that it is back.
+  const unreported = partition.replicas.filter((broker) => comparison?.logs.some((it) => it.broker === broker) !== true)
+  for (const broker of unreported) addTo(byBroker, broker, { ...key, state: partition, deleteBelow: 0 })
+  // A log may delete records before it is certain to win, because another replica has deleted them already.
   if (comparison !== null && mustDelete(comparison))
     addTo(byBroker, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
 }
