@@ -1,7 +1,7 @@
 // npm run sim: runs the simulations over more seeds than `npm test` does: the Raft quorum, one partition's replication, a log that loses
-// power, the journal, and consumer groups. A failure prints its seed and its event log.
+// power, the journal, elections after a data loss, and consumer groups. A failure prints its seed and its event log.
 //   npm run sim -- --seeds 5000 --from 1      (default: 1000 seeds)
-//   npm run sim -- --only groups              (quorum, voters, replication, log, journal or groups)
+//   npm run sim -- --only groups              (quorum, voters, replication, log, journal, elections or groups)
 // Whole clusters with clients:
 //   npm run sim -- --kind cluster --minutes 30 [--jobs 2]            a campaign; it starts after the last recorded seed, or at --from N
 //   … --ledger                                                       append the campaign's results to .build/sim/results-QUORUM.md

@@ -16,6 +16,7 @@ export const coreSimulations = {
   replication: async (load) => (await load('replication/simulate-replication')).simulateReplication,
   log: async (load) => (await load('log-crash')).simulateLogCrash,
   journal: async (load) => (await load('journal/simulate-journal')).simulateJournal,
+  elections: async (load) => (await load('elections/simulate-elections')).simulateElections,
   groups: async (load) => (await load('groups/simulate-groups')).simulateGroups,
 }
 

@@ -138,7 +138,7 @@ export const areas = {
   'src/controller/': ['test/controller/', `${compat}controller-tools`, ...failover, 'test/system/mixed/'],
   'src/controller/state/mirrors/': mirroring,
   'src/broker/retention/': ['src/sim/retention/', 'src/broker/log-tasks/'],
-  'src/controller/state/unclean-recovery/': ['src/sim/blackouts/'],
+  'src/controller/state/unclean-recovery/': ['src/sim/elections/', 'src/sim/blackouts/'],
   'src/coordinators/groups/': groups,
   'src/coordinators/share/': shareGroups,
   'src/coordinators/transactions/': transactions,

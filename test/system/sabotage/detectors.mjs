@@ -8,6 +8,7 @@ import { runSeed as runCondition } from '../../../src/sim/client/conditions/run-
 import { runSeed as runBackupTimer } from '../../../src/sim/backup-timer/run-seed.ts'
 import { runSeed as runTransactionLoss } from '../../../src/sim/transaction-loss/run-seed.ts'
 import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
+import { simulateElections } from '../../../src/sim/elections/simulate-elections.ts'
 import { simulateJournal } from '../../../src/sim/journal/simulate-journal.ts'
 import { runSeed as runPlannedWork } from '../../../src/sim/leader-changes/planned-work.ts'
 import { runSeed as runStalledDisks } from '../../../src/sim/leader-changes/stalled-disks.ts'
@@ -22,7 +23,7 @@ import { runSeed as runTiered } from '../../../src/sim/tiered-storage/run-seed.t
 
 /** @typedef {{ rule: string, line: string }} Finding `rule`: the invariant or the error class; `line`: the first line of the message */
 
-const ruleNames = /\b(?:REP|RAFT|ZK|G|H|S|T|P)-\d+/
+const ruleNames = /\b(?:REP|RAFT|ZK|D|G|H|S|T|P)-\d+/
 
 /** @returns {Finding} */
 function findingOf(error, rule = null) {
@@ -61,6 +62,7 @@ const simulations = {
   replication: (seed, overrides) => void simulateReplication(seed, overrides),
   log: (seed) => simulateLogCrash(seed),
   journal: async (seed) => void (await simulateJournal(seed)),
+  elections: (seed, overrides) => void simulateElections(seed, overrides),
   groups: (seed, overrides) => {
     const options = groupsOptions(seed, overrides)
     if (options !== null) simulateGroups(seed, undefined, options)

@@ -1,6 +1,7 @@
 // Bugs in the elections that follow a power loss (decision 0013).
 const controller = [{ test: 'controller/state/unclean-recovery/unclean-recovery.test.ts' }]
 const comparison = [{ test: 'controller/state/unclean-recovery/compare-logs.test.ts' }]
+const simulation = [{ simulation: 'elections', seeds: 2_000, overrides: { isDurable: true, diskFaultRate: 0.3 } }]
 const cluster = [{ test: 'broker/cluster-tests/durability/durable-elections.test.ts' }]
 
 const registration = 'controller/state/brokers/broker-registration.ts'
@@ -37,7 +38,31 @@ export const electionMutants = [
     history: 'A disk that has dropped its cache reports no damage',
     rule: 'D-1',
     edits: [{ file: compare, find: 'intact.length < 2', replace: 'intact.length < 1' }],
-    detectors: controller,
+    detectors: simulation,
+  },
+  {
+    name: 'a diverged log with a later epoch beats complete logs',
+    history: 'A leader can commit records of an earlier epoch without writing one of its own',
+    rule: 'D-9',
+    edits: [
+      { file: compare, find: 'if (complete.includes(log)) return false', replace: 'if (complete.length > 0) return false' },
+      { file: compare, find: 'complete.some(isContinued)', replace: 'true' },
+    ],
+    detectors: simulation,
+  },
+  {
+    name: 'a winner gets no time to delete records',
+    history: 'It hears of the deletion only with its next heartbeat',
+    rule: 'D-10',
+    edits: [{ file: timing, find: 'now < decidedAt + reportWaitMs', replace: 'now < decidedAt' }],
+    detectors: simulation,
+  },
+  {
+    name: 'a broker with an unreadable log counts as away',
+    history: 'One bad disk beside a lost host then starts no timeout',
+    rule: 'D-11',
+    edits: [{ file: timing, find: "replicas).filter((it) => it.reporting === 'none')", replace: 'replicas)' }],
+    detectors: simulation,
   },
   {
     name: 'a minority of the replicas ends the wait',
