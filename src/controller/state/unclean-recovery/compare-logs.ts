@@ -1,17 +1,17 @@
 // Chooses the log that leads a partition after a possible data loss, and says whether records may be lost (decision 0013).
 //
-// Promise: unless the verdict is `lossy`, the winner has every committed record. That holds through any number of power losses, absent
-// brokers, replaced disks and reported corruption. It also holds for one disk that hides its damage:
+// Promise: unless the verdict is `lossy`, the winner has every committed record, and `startOffset` removes only deleted ones. That holds
+// through any number of power losses, absent brokers, replaced disks and reported corruption. It also holds if one disk hides its damage:
 //
 //  - Its tail is lost, and another intact log has the records.
 //  - A flipped bit has raised its last epoch, which no CRC covers, to a value that no other log ends with.
 //  - Both have happened, and two other intact logs have the records, one of them complete.
 //
-// Beyond these faults a loss may go unreported, as it may if a log has silently lost its oldest records, which looks like a deletion.
-// A lossy verdict names the most advanced log.
+// Beyond these faults, a loss may go unreported. For example, a log that has lost its oldest records looks as if they were deleted.
 //
 // A log is *intact* if its replica was last in sync, and nothing shows damage. It is *complete* if the metadata also proves that the replica
-// had every committed record. The steps: rank the logs, drop the outvoted ones, choose the winner, and classify the evidence for it.
+// had every committed record. The rule: rank the logs by last epoch and length, and drop those that two others outvote. Without a complete
+// log, the first one wins. Otherwise the first intact one does, unless a higher one is longer and undamaged. `Situation` gives the verdict.
 import { assert } from '../../../base/assert.ts'
 import type { Epoch, NodeId, Offset } from '../../../base/units.ts'
 import { type LastIsr, membersOf } from '../../../metadata/last-isr.ts'
@@ -186,7 +186,9 @@ function isOutvoted(log: ReplicaLog, ranking: Ranking, facts: ComparisonFacts): 
   const rivals = rivalsOf(log, logs)
   // Any two longer logs refute an epoch that was never issued. The last ISR cannot, because the metadata may be outdated.
   if (log.lastEpoch > facts.leaderEpoch) return rivals.length >= 2
+  // One of two complete logs has every committed record, so there is no need to risk a diverged one.
   if (complete.length >= 2 && hasUnprovenEpoch(log, ranking)) return true
+  // A bad disk that has lost its tail and raised its epoch ranks first, and is shorter than the good ones.
   const intactRivals = rivals.filter((it) => intact.includes(it))
   return intactRivals.length >= 2 && intactRivals.some((it) => complete.includes(it))
 }
@@ -206,7 +208,7 @@ function hasUnprovenEpoch(log: ReplicaLog, { intact, complete }: Ranking): boole
 /** The longer logs, if no other log ends with the same epoch. A flipped bit may then have raised the epoch of a log that is behind. */
 function rivalsOf(log: ReplicaLog, logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
   const isConfirmed = logs.some((it) => it !== log && it.lastEpoch === log.lastEpoch)
-  return isConfirmed ? [] : logs.filter((it) => it.endOffset > log.endOffset)
+  return logs.filter((it) => !isConfirmed && it.endOffset > log.endOffset)
 }
 
 /**

@@ -148,10 +148,11 @@ function deleting(now: number, winner = 0): TimingFacts {
 test('a winner has five seconds to delete records, from the time that the election is due', () => {
   const expected = ['waiting', 'winner-deletes', 'winner-deletes', 'all-reported']
   assert.deepEqual(situations(factsOf(twoOfThree, 0), deleting(10_000), deleting(14_999), deleting(15_000)), expected)
+  assert.deepEqual(situations({ ...deleting(0), isEnabled: false }), ['winner-deletes'])
 })
 
 test('the time to delete records starts again for another winner, and after an interruption', () => {
-  assert.equal(situations(deleting(0), deleting(5_000, 1)).at(-1), 'winner-deletes')
+  assert.equal(situations(deleting(0, 2), deleting(5_000, 1)).at(-1), 'winner-deletes')
   assert.equal(situations(deleting(0), factsOf(twoOfThree, 1_000), deleting(5_000)).at(-1), 'winner-deletes')
 })
 
