@@ -30,6 +30,7 @@ export const testsByFile = {
   // When a job is finished
 
   // Where a consumer continues, and what it commits
+  'src/client/records/log-continuity.ts': ['src/client/records/log-continuity.test.ts'],
 
   // Whether a batch is sent again
 

@@ -1,3 +1,5 @@
+// Gathers the facts for log-continuity.ts, sends the lookups that it asks for, and turns its result into a part of a Fetch response.
+import { assert, unreachable } from '../../base/assert.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
@@ -6,6 +8,7 @@ import { isStandInId } from '../../network/client/stand-in-ids.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
+import { classifyFetch, type FetchFacts, type Lookups } from './log-continuity.ts'
 import { compareSample, firstHeader, readSample } from './log-sample.ts'
 
 export type PartitionData = FetchResponse['responses'][number]['partitions'][number] & {
@@ -56,55 +59,108 @@ export async function checkPositions(view: ClusterView, parts: Map<CheckedPositi
 }
 
 async function checkPosition(view: ClusterView, at: CheckedPosition, data: PartitionData, attempt: Attempt): Promise<PartitionData> {
-  const { version, sentAt, waitMs, connection } = attempt
-  const { topic, partition, fetchOffset, fetchEpoch, epochs } = at
+  const { sentAt, waitMs, connection } = attempt
   const { clock } = view.client.ports
-  const failed = (errorCode: number, isOtherLog = false): PartitionData => ({ ...data, records: null, errorCode, isOtherLog })
-  const isOutOfRange = data.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
-  const isReset = isOutOfRange || data.divergingEpoch.epoch >= 0
   const hasGap = Math.max(sentAt, clock.mono() - waitMs) - at.watchedUntil > gapMsMax
+  // Every result leaves a gap, unless it identifies the log.
   at.watchedUntil = -Infinity
-  if (!isReset && data.errorCode !== ErrorCode.NONE) return data
-  if (!isReset && hasGap && !data.records?.length && !epochs.sample) {
-    if (epochs.sample === undefined && fetchOffset > 0 && isStandInId(at.topicId ?? ''))
-      epochs.sample = (await readSample(view, at, fetchOffset - 1, connection)).header
-    if (epochs.sample) at.watchedUntil = clock.mono()
-    return data
+  // Each lookup is asked for at most once.
+  for (let lookups: Lookups = {}; ;) {
+    const situation = classifyFetch(factsOf(view, at, data, attempt, hasGap, lookups))
+    switch (situation.type) {
+      case 'needs-leader':
+        lookups = { ...lookups, leader: await lookUpLeader(view, at) }
+        break
+      case 'needs-epoch-end':
+        lookups = { ...lookups, epochEnd: await lookUpEpochEnd(view, at, connection) }
+        break
+      case 'needs-sample-check':
+        lookups = { ...lookups, sampleCheck: await checkSample(view, at, connection) }
+        break
+      case 'needs-first-sample':
+        at.epochs.sample = (await readSample(view, at, at.fetchOffset - 1, connection)).header
+        if (at.epochs.sample !== null) at.watchedUntil = clock.mono()
+        return data
+      case 'fetch-failed':
+      case 'idle':
+        return data
+      case 'unverified':
+        return withoutRecords(data, situation.errorCode)
+      case 'other-topic':
+        return withoutRecords(data, ErrorCode.UNKNOWN_TOPIC_ID)
+      case 'truncated':
+        return { ...withoutRecords(data, ErrorCode.NONE), divergingEpoch: situation.divergingEpoch }
+      case 'other-log':
+        return { ...withoutRecords(data, ErrorCode.OFFSET_OUT_OF_RANGE), isOtherLog: true }
+      case 'out-of-range':
+        return withoutRecords(data, ErrorCode.OFFSET_OUT_OF_RANGE)
+      case 'same-log':
+        at.watchedUntil = clock.mono()
+        return data
+      default:
+        return unreachable(situation)
+    }
   }
-  if (hasGap || isReset) {
-    await view.refresh()
-    if (view.failure !== null) throw view.failure
-    const { id, epoch, errorCode } = view.leaderOf(at)
-    if (epoch !== fetchEpoch || id < 0) return failed(errorCode || ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  }
-  if (view.topic(topic)?.id !== at.topicId) return failed(ErrorCode.UNKNOWN_TOPIC_ID)
+}
 
-  const [read, next] = [epochs.latest, firstHeader(data.records)?.leaderEpoch ?? NO_EPOCH]
-  let { divergingEpoch } = data
-  if (version < divergingEpochVersion && read >= 0 && fetchEpoch > read && (isOutOfRange || (next >= 0 && next !== read))) {
-    const body = { replicaId: -1, topics: [{ topic, partitions: [{ partition, currentLeaderEpoch: fetchEpoch, leaderEpoch: read }] }] }
-    const response = await view
-      .toLeader(view.leaderOf(at).id, [at], clientApis.offsetForLeaderEpoch, body, { connection })
-      .catch((error: unknown) => {
-        if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
-      })
-    const end = response?.topics[0]?.partitions[0]
-    if (end !== undefined && end.errorCode !== ErrorCode.NONE) return failed(end.errorCode)
-    if (end !== undefined && (end.leaderEpoch < read || end.endOffset < fetchOffset))
-      divergingEpoch = { epoch: end.leaderEpoch, endOffset: end.endOffset }
+function withoutRecords(data: PartitionData, errorCode: number): PartitionData {
+  return { ...data, records: null, errorCode, isOtherLog: false }
+}
+
+function factsOf(
+  view: ClusterView,
+  at: CheckedPosition,
+  data: PartitionData,
+  attempt: Attempt,
+  hasGap: boolean,
+  lookups: Lookups,
+): FetchFacts {
+  return {
+    fetchOffset: at.fetchOffset,
+    leaderEpoch: at.fetchEpoch,
+    readEpoch: at.epochs.latest,
+    lastBatchEpoch: at.batchEpoch,
+    hasGap,
+    isSameTopicId: view.topic(at.topic)?.id === at.topicId,
+    sample: sampleState(at),
+    errorCode: data.errorCode,
+    hasRecords: data.records !== null && data.records.length > 0,
+    nextBatchEpoch: firstHeader(data.records)?.leaderEpoch ?? NO_EPOCH,
+    brokerComparesEpochs: attempt.version >= divergingEpochVersion,
+    divergingEpoch: data.divergingEpoch,
+    lookups,
   }
-  // A leader never truncates its own epoch, so only an earlier one shows where the logs diverge.
-  if (divergingEpoch.epoch >= 0 && read !== fetchEpoch) return { ...failed(ErrorCode.NONE), divergingEpoch }
-  const hasEpochFallen = next >= 0 && (next < at.batchEpoch || (next < read && fetchEpoch >= 0 && fetchEpoch < read))
-  let isOtherLog = hasEpochFallen || divergingEpoch.epoch >= 0
-  const { sample } = epochs
-  if (sample && divergingEpoch.epoch < 0 && (hasGap || isOutOfRange || hasEpochFallen)) {
-    const { errorCode, header } = await readSample(view, at, sample.baseOffset, connection)
-    if (errorCode !== ErrorCode.NONE) return failed(errorCode)
-    const verdict = compareSample(sample, header)
-    if (verdict !== 'unknown') isOtherLog = verdict === 'other'
+}
+
+function sampleState({ epochs, topicId }: CheckedPosition): FetchFacts['sample'] {
+  if (epochs.sample === undefined) return isStandInId(topicId ?? '') ? 'wanted' : 'none'
+  return epochs.sample === null ? 'none' : 'kept'
+}
+
+type Lookup<Name extends keyof Lookups> = Promise<Required<Lookups>[Name]>
+
+async function lookUpLeader(view: ClusterView, at: CheckedPosition): Lookup<'leader'> {
+  await view.refresh()
+  if (view.failure !== null) throw view.failure
+  return view.leaderOf(at)
+}
+
+async function lookUpEpochEnd(view: ClusterView, at: CheckedPosition, connection: string): Lookup<'epochEnd'> {
+  const partitions = [{ partition: at.partition, currentLeaderEpoch: at.fetchEpoch, leaderEpoch: at.epochs.latest }]
+  const body = { replicaId: -1, topics: [{ topic: at.topic, partitions }] }
+  try {
+    const { topics } = await view.toLeader(view.leaderOf(at).id, [at], clientApis.offsetForLeaderEpoch, body, { connection })
+    const end = topics[0]?.partitions[0]
+    return end === undefined ? null : { errorCode: end.errorCode, epoch: end.leaderEpoch, endOffset: end.endOffset }
+  } catch (error) {
+    if (hasCode(error, 'UNSUPPORTED_VERSION')) return null
+    throw error
   }
-  if (isOtherLog || isOutOfRange) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, isOtherLog)
-  at.watchedUntil = clock.mono()
-  return data
+}
+
+async function checkSample(view: ClusterView, at: CheckedPosition, connection: string): Lookup<'sampleCheck'> {
+  const { sample } = at.epochs
+  assert(sample !== null && sample !== undefined, 'only a kept sample is checked')
+  const { errorCode, header } = await readSample(view, at, sample.baseOffset, connection)
+  return { errorCode, verdict: compareSample(sample, header) }
 }
