@@ -31,6 +31,7 @@ export const testsByFile = {
 
   // Where a consumer continues, and what it commits
   'src/client/records/log-continuity.ts': ['src/client/records/log-continuity.test.ts'],
+  'src/client/consumer/call-progress.ts': ['src/client/consumer/call-progress.test.ts'],
 
   // Whether a batch is sent again
 

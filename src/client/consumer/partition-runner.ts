@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert, unreachable } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NO_OFFSET, type Offset, partitionName, type Timestamp, type Uuid } from '../../base/units.ts'
@@ -12,6 +12,7 @@ import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import type { PartitionStatus } from '../types.ts'
 import { copyOf, isPromise } from '../values.ts'
 import type { CallLimit } from './call-limit.ts'
+import { batchEnd, classifyEnd, classifyStart, type EndSituation, type StartSituation } from './call-progress.ts'
 import type { Failure, Failures } from './failures.ts'
 import { HandlerCall, noOutputs } from './handler-call.ts'
 import { releasedEnd } from './release-gate.ts'
@@ -66,7 +67,7 @@ function spanOf(records: readonly ConsumedRecord[], from: number, to: number): O
  *
  * new → running (`run`) → stopping (`stop`: the running handler may finish and be committed). Any state → lost (`lose`: nothing more counts).
  * Every record below `position` has been handled, has become a dead letter, or was passed by a seek.
- * A seek replaces the progress of the running call: that call's sends are committed with the target, or not at all.
+ * A seek replaces the progress of the running call: that call's sends are committed with the target, or not at all. call-progress.ts has the rules.
  */
 export class PartitionRunner implements AssignedPartition {
   readonly topic: string
@@ -366,68 +367,156 @@ export class PartitionRunner implements AssignedPartition {
     return 0
   }
 
-  /** Returns null if every record was handled, and otherwise the pause before the next read. */
+  /**
+   * Returns null if every record was handled, and otherwise the pause before the next read.
+   *
+   * A call's waits are all in this function. A synchronous handler thus costs no promise, and starts in the microtask that the budget grants.
+   */
   private async handlePage(feed: Feed, records: readonly ConsumedRecord[]): Promise<Millis | null> {
-    const { clock, options, limit } = this.deps
-    const { failures, slot } = this
-    const isCopying = failures.needsCopies
-    for (let from = 0; from < records.length;) {
-      const first = records[from]
-      if (this.feed !== feed || first === undefined) return 0
-      const failure = failures.byOffset.size === 0 ? undefined : failures.byOffset.get(first.offset)
-      const waitMs = failure === undefined ? 0 : failure.retryAt - clock.mono()
-      if (waitMs > holdMsMax) return waitMs
-      if (waitMs > 0) await this.wakeup.until(() => this.feed !== feed, waitMs)
-      if (limit !== null && this.feed === feed && failure?.isDead !== true) {
-        if (limit.isFull) this.setWait('limit')
-        await limit.acquire(this)
+    const isCopying = this.failures.needsCopies
+    let from = 0
+    for (let first = records[from]; first !== undefined; first = records[from]) {
+      if (this.feed !== feed) return 0
+      const failure = this.failureOf(first)
+      const isDeadLetter = failure?.isDead === true
+      const backOffMs = this.backOffMs(failure)
+      if (backOffMs > holdMsMax) return backOffMs
+      if (backOffMs > 0) await this.wakeup.until(() => this.feed !== feed, backOffMs)
+      const admission = this.joinLimit(feed, isDeadLetter)
+      if (admission !== null) {
+        await admission
         this.setWait(null)
       }
-      if (this.feed === feed && !slot.mayStart()) await slot.untilStart()
-      if (this.feed !== feed || this.isPaused) limit?.release(this)
-      if (this.feed !== feed) return 0
-      if (this.isPaused) {
-        await this.wakeup.until(() => this.feed !== feed || !this.isPaused)
-        continue
-      }
-      let to = options.batches === true && failure?.isDead !== true ? this.batchEnd(records, from) : from + 1
-      if (options.gate !== undefined && (to = releasedEnd(options.gate, records, from, to)) === from) {
-        limit?.release(this)
-        if (await this.holdUntil(feed, options.gate.releaseAt(first))) continue
+      if (this.feed === feed && !this.slot.mayStart()) await this.slot.untilStart()
+
+      const to = this.callEnd(records, from, isDeadLetter)
+      const start = classifyStart({ isFeedOpen: this.feed === feed, isPaused: this.isPaused, isReleased: to > from })
+      if (start !== 'ready') {
+        if (await this.holdPage(start, feed, first)) continue
         return 0
       }
-      const input = options.exactlyOnce === true ? spanOf(records, from, to) : null
-      const call = (this.call = new HandlerCall((failure?.attempts ?? 0) + 1, input, this.afterDecoding))
+
+      const call = this.openCall(records, from, to, failure)
+      let hasThrown = false
+      let error: unknown
       try {
-        this.callOffset = first.offset
-        this.noteProgress(this.deps.scope.budget.checkedAt)
-        const result =
-          failure?.isDead === true ? this.sendDeadLetter(first, failure, call) : this.callHandler(records, from, to, call, isCopying)
-        if (isPromise(result)) await result
-      } catch (error) {
-        if (this.isAbandoned) return 0
-        if (error === notStarted) continue
-        failures.add(spanOf(records, from, to), error)
-        // The handler may have changed the fetched bytes.
-        if (!isCopying) return 0
-        continue
-      } finally {
-        slot.end()
-        limit?.release(this)
-        call.hasEnded = true
-        this.call = null
+        const returned = isDeadLetter ? this.sendDeadLetter(first, failure, call) : this.callHandler(records, from, to, call, isCopying)
+        if (isPromise(returned)) await returned
+      } catch (thrown) {
+        hasThrown = true
+        error = thrown
       }
-      if (this.isAbandoned) return 0
-      if (this.seekTarget !== null && failure?.isDead !== true) {
-        this.seekOutputs = call.outputs
+      this.closeCall(call)
+
+      const end = this.endOf(hasThrown, error, isDeadLetter, isCopying)
+      if (end === 'finished') {
+        const commit = this.onFinished(records, to, call)
+        if (commit !== null) await commit
+        from = to
+      } else if (!this.onUnfinished(end, spanOf(records, from, to), call, error)) {
         return 0
       }
-      if (this.deps.fetcher.isFull) this.deps.scope.fullProgressAt = clock.mono()
-      const commit = this.advance((records[to - 1]?.offset ?? 0) + 1, call.outputs)
-      if (commit !== null) await commit
-      from = to
     }
     return null
+  }
+
+  private failureOf({ offset }: ConsumedRecord): Failure | undefined {
+    const { byOffset } = this.failures
+    return byOffset.size === 0 ? undefined : byOffset.get(offset)
+  }
+
+  private backOffMs(failure: Failure | undefined): Millis {
+    return failure === undefined ? 0 : failure.retryAt - this.deps.clock.mono()
+  }
+
+  /** Resolves when the option `concurrency` allows the call. Null without that option, or if no handler will run. */
+  private joinLimit(feed: Feed, isDeadLetter: boolean): Promise<void> | null {
+    const { limit } = this.deps
+    if (limit === null) return null
+    if (isDeadLetter || this.feed !== feed) return null
+    if (limit.isFull) this.setWait('limit')
+    return limit.acquire(this)
+  }
+
+  /** The index after the last record of the next call. It is `from` if the gate still holds that record. */
+  private callEnd(records: readonly ConsumedRecord[], from: number, isDeadLetter: boolean): number {
+    const { batches, batchSize = Infinity, gate } = this.deps.options
+    const to = batches === true && !isDeadLetter ? batchEnd(records, from, batchSize, this.failures) : from + 1
+    return gate === undefined ? to : releasedEnd(gate, records, from, to)
+  }
+
+  /** Waits for the end of an obstacle. Returns whether the fetched records are kept. */
+  private async holdPage(obstacle: Exclude<StartSituation, 'ready'>, feed: Feed, next: ConsumedRecord): Promise<boolean> {
+    const { limit, options } = this.deps
+    limit?.release(this)
+    switch (obstacle) {
+      case 'feed-closed':
+        return false
+      case 'paused':
+        await this.wakeup.until(() => this.feed !== feed || !this.isPaused)
+        return true
+      case 'not-released':
+        assert(options.gate !== undefined, 'only a gate holds a record')
+        return this.holdUntil(feed, options.gate.releaseAt(next))
+      default:
+        return unreachable(obstacle)
+    }
+  }
+
+  private openCall(records: readonly ConsumedRecord[], from: number, to: number, failure: Failure | undefined): HandlerCall {
+    assert(this.state === 'running' && this.seekTarget === null, 'no call starts after a stop or a seek')
+    const { options, scope } = this.deps
+    const input = options.exactlyOnce === true ? spanOf(records, from, to) : null
+    this.callOffset = records[from]?.offset ?? 0
+    this.noteProgress(scope.budget.checkedAt)
+    return (this.call = new HandlerCall((failure?.attempts ?? 0) + 1, input, this.afterDecoding))
+  }
+
+  private closeCall(call: HandlerCall): void {
+    this.slot.end()
+    this.deps.limit?.release(this)
+    call.hasEnded = true
+    this.call = null
+  }
+
+  /** The facts stay in this small function, so that the compiler does not allocate them for each record. */
+  private endOf(hasThrown: boolean, error: unknown, isDeadLetter: boolean, hadCopies: boolean): EndSituation {
+    const failedAs = error === notStarted ? 'not-started' : 'threw'
+    return classifyEnd({
+      result: hasThrown ? failedAs : 'succeeded',
+      isAbandoned: this.isAbandoned,
+      hasPendingSeek: this.seekTarget !== null,
+      isDeadLetter,
+      hadCopies,
+    })
+  }
+
+  /** Returns a promise if the runner must wait for a commit. */
+  private onFinished(records: readonly ConsumedRecord[], to: number, call: HandlerCall): Promise<void> | null {
+    const { clock, fetcher, scope } = this.deps
+    if (fetcher.isFull) scope.fullProgressAt = clock.mono()
+    return this.advance((records[to - 1]?.offset ?? 0) + 1, call.outputs)
+  }
+
+  /** The position stays. Returns whether the fetched records are kept. */
+  private onUnfinished(end: Exclude<EndSituation, 'finished'>, span: OffsetSpan, call: HandlerCall, error: unknown): boolean {
+    switch (end) {
+      case 'abandoned':
+        return false
+      case 'not-started':
+        return true
+      case 'failed':
+        this.failures.add(span, error)
+        return true
+      case 'failed-on-originals':
+        this.failures.add(span, error)
+        return false
+      case 'overtaken-by-seek':
+        this.seekOutputs = call.outputs
+        return false
+      default:
+        return unreachable(end)
+    }
   }
 
   /** Returns false, without waiting, if the wait is too long to keep the fetched records. */
@@ -453,14 +542,6 @@ export class PartitionRunner implements AssignedPartition {
     return this.slot.start(() =>
       isCopying ? handler(records.slice(from, to).map(copyOf), 0, to - from, context) : handler(records, from, to, context),
     )
-  }
-
-  /** A record that has failed before starts a batch, because its attempts are counted by that offset. */
-  private batchEnd(records: readonly ConsumedRecord[], from: number): number {
-    const { singlyBelow, byOffset } = this.failures
-    if ((records[from]?.offset ?? 0) < singlyBelow) return from + 1
-    const failed = byOffset.size === 0 ? -1 : records.findIndex((it, at) => at > from && byOffset.has(it.offset))
-    return Math.min(failed < 0 ? records.length : failed, from + (this.deps.options.batchSize ?? Infinity))
   }
 
   private sendDeadLetter(record: ConsumedRecord, failure: Failure, call: HandlerCall): unknown {

@@ -11,8 +11,8 @@ export const clientMutants = [
     rule: 'CL-6',
     ...edit(
       'client/consumer/partition-runner.ts',
-      'if (isPromise(result)) await result',
-      'if (input === null) this.advance(first.offset + 1, noOutputs)\nif (isPromise(result)) await result',
+      'if (isPromise(returned)) await returned',
+      'if (call.stage === null) this.advance(first.offset + 1, noOutputs)\nif (isPromise(returned)) await returned',
     ),
   },
   {
