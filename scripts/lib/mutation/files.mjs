@@ -34,6 +34,7 @@ export const testsByFile = {
   'src/client/consumer/call-progress.ts': ['src/client/consumer/call-progress.test.ts'],
 
   // Whether a batch is sent again
+  'src/client/records/batch-retry.ts': ['src/client/records/batch-retry.test.ts'],
 
   // What a backup copies, and with which key
 

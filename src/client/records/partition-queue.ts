@@ -1,12 +1,12 @@
-import { assert } from '../../base/assert.ts'
+import { assert, unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
 import { CodecUnavailableError } from '../../protocol/compression/outcomes.ts'
-import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { ProduceResponse } from '../../protocol/messages/produce.ts'
 import { addToSequence, batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { unavailability } from '../../network/client/cluster-view.ts'
+import { classifyAttempt, classifyError, type ErrorFacts, isContentError, isTooLarge } from './batch-retry.ts'
 import type { Delivery } from './delivery.ts'
 import { type Compressor, ProduceBatch, recordPrefixBytesMax, type UnplacedRecord } from './produce-batch.ts'
 import type { RecordToProduce } from './topic-record.ts'
@@ -53,21 +53,6 @@ const retryBackoff = { firstMs: 10, maxMs: 250 }
 /** An acknowledgement shows for this long that the leader has the producer's state. */
 const acknowledgementAgeMsMax: Millis = 5_000
 
-const tooLargeCodes: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
-const invalidRecordCodes: ReadonlySet<number> = new Set([ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP])
-const lostStateCodes: ReadonlySet<number> = new Set([ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID])
-/** These errors can follow an append. */
-const doubtfulCodes: ReadonlySet<number> = new Set([
-  ErrorCode.NETWORK_EXCEPTION,
-  ErrorCode.REQUEST_TIMED_OUT,
-  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.FENCED_LEADER_EPOCH,
-  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.KAFKA_STORAGE_ERROR,
-  ErrorCode.UNKNOWN_SERVER_ERROR,
-])
-
 /**
  * The unacknowledged batches of one partition, and their sequence numbers. The sealed batches come first. Invariants (decision 0165):
  *
@@ -79,6 +64,8 @@ const doubtfulCodes: ReadonlySet<number> = new Set([
  *    arrive after later records.
  * 5. The exception to 1 and 4 is a probe. It has the base sequence of a refused batch in doubt but fewer records, so a broker stores at
  *    most one of the two. A stored probe thus shows that no attempt has stored that batch or those behind it, and that none will.
+ *
+ * batch-retry.ts decides what follows an error.
  */
 export class PartitionQueue implements TopicPartition {
   readonly topic: string
@@ -153,9 +140,7 @@ export class PartitionQueue implements TopicPartition {
   }
 
   errorOf({ errorCode, error, errorMessage = null }: Outcome, detail: string | null = null): AdminError {
-    const reason = tooLargeCodes.has(errorCode)
-      ? "the record exceeds the topic's max.message.bytes or segment.bytes"
-      : unavailability(errorCode)
+    const reason = isTooLarge(errorCode) ? "the record exceeds the topic's max.message.bytes or segment.bytes" : unavailability(errorCode)
     return error ?? brokerError(errorCode, `produce to ${partitionName(this.topic, this.partition)}`, reason ?? detail ?? errorMessage)
   }
 
@@ -188,10 +173,7 @@ export class PartitionQueue implements TopicPartition {
     const batch = this.batches[this.inFlight]
     if (batch === undefined || this.errors !== null || (batch.sealed?.length ?? batch.sizeBytes) > bytesMax) return null
     if (route !== this.route || now - this.acknowledgedAt > acknowledgementAgeMsMax) this.isRouteProven = false
-    // A batch that was sent before goes alone, because it may have to be rebuilt.
-    if (this.inFlight > 0 && (!this.isRouteProven || this.inFlight >= inFlightMax || batch.sealed !== null || identity !== this.identity))
-      return null
-    if (this.mustGoLast(this.batches[this.inFlight - 1])) return null
+    if (this.inFlight > 0 && !this.mayJoinAttempts(batch, identity)) return null
     if (batch.sealed === null && !this.seal(batch, identity)) return null
     assert(
       !batch.isInFlight && this.inFlight < inFlightMax,
@@ -207,32 +189,18 @@ export class PartitionQueue implements TopicPartition {
 
   /** Returns whether the attempt has succeeded. */
   onOutcome(batch: ProduceBatch, outcome: Outcome, now: Millis): boolean {
-    const { errorCode } = outcome
     const { probe } = this
-    const isStored = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && probe === null)
+    const attempt = classifyAttempt({ errorCode: outcome.errorCode, isUnsent: outcome.isUnsent === true, isProbe: probe !== null })
+    const isStored = attempt === 'stored'
     assert(this.inFlight > 0 && this.batches.includes(batch), 'a batch stays in its queue until its attempt has ended')
     this.inFlight -= 1
     batch.isInFlight = false
-    if (isStored) {
-      this.batches.splice(this.batches.indexOf(batch), 1)
-      this.isRouteProven = true
-      this.acknowledgedAt = now
-      this.failures = 0
-      this.lastError = null
-      this.acceptedBytes = Math.max(this.acceptedBytes, batch.sealed?.length ?? 0)
-      this.acceptsNoKey ||= batch.risk === 'no key'
-      batch.onStored(this.partition, outcome.baseOffset ?? -1)
-      if (probe !== null) {
-        this.clearDoubt()
-        this.restart()
-      }
-    } else {
-      const isDoubtful = outcome.isUnsent !== true && doubtfulCodes.has(errorCode)
-      batch.isInDoubt ||= isDoubtful
-      if (probe !== null) probe.isInDoubt ||= isDoubtful
-      this.errors ??= new Map()
-      this.errors.set(batch, outcome)
+    if (attempt === 'in-doubt') {
+      batch.isInDoubt = true
+      if (probe !== null) probe.isInDoubt = true
     }
+    if (isStored) this.onStored(batch, outcome, now)
+    else (this.errors ??= new Map()).set(batch, outcome)
     const { errors } = this
     if (errors === null || this.inFlight > 0) return isStored
     this.errors = null
@@ -241,6 +209,29 @@ export class PartitionQueue implements TopicPartition {
     const firstError = first && errors.get(first)
     if (first !== undefined && firstError !== undefined) this.onError(first, firstError, now)
     return false
+  }
+
+  private onStored(batch: ProduceBatch, outcome: Outcome, now: Millis): void {
+    this.batches.splice(this.batches.indexOf(batch), 1)
+    this.isRouteProven = true
+    this.acknowledgedAt = now
+    this.failures = 0
+    this.lastError = null
+    this.acceptedBytes = Math.max(this.acceptedBytes, batch.sealed?.length ?? 0)
+    this.acceptsNoKey ||= batch.risk === 'no key'
+    batch.onStored(this.partition, outcome.baseOffset ?? -1)
+    if (this.probe === null) return
+    this.clearDoubt()
+    this.restart()
+  }
+
+  /** Whether the batch may be sent while earlier ones are in flight. */
+  private mayJoinAttempts(batch: ProduceBatch, identity: ProducerIdentity | null): boolean {
+    if (!this.isRouteProven || identity !== this.identity) return false
+    if (this.inFlight >= inFlightMax) return false
+    // A batch that was sent before goes alone, because it may have to be rebuilt.
+    if (batch.sealed !== null) return false
+    return !this.mustGoLast(this.batches[this.inFlight - 1])
   }
 
   /** No probe is shorter than a single record, so nothing may follow one that the topic could refuse. */
@@ -276,43 +267,79 @@ export class PartitionQueue implements TopicPartition {
     return true
   }
 
-  private onError(first: ProduceBatch, outcome: Outcome, now: Millis): void {
+  private errorFacts(first: ProduceBatch, outcome: Outcome): ErrorFacts {
     const { errorCode, recordErrors = [] } = outcome
+    return {
+      errorCode,
+      isFinal: outcome.error !== undefined,
+      namesRecords: recordErrors.some((it) => it.batchIndex >= 0 && it.batchIndex < first.recordCount),
+      needsPlainBatch: outcome.needsPlainBatch === true,
+      awaitsIdentity: outcome.awaitsIdentity === true,
+      isTransactional: this.settings.isTransactional,
+      sendsProbes: this.settings.sendsProbes,
+      recordCount: first.recordCount,
+      isCompressionSkipped: first.isCompressionSkipped,
+      isInDoubt: first.isInDoubt,
+      isAnyInDoubt: this.batches.some((it) => it.isInDoubt),
+      probe: this.probe,
+    }
+  }
+
+  private onError(first: ProduceBatch, outcome: Outcome, now: Millis): void {
     const { settings } = this
     const error = this.errorOf(outcome)
-    const isTooLarge = tooLargeCodes.has(errorCode)
-    const hasDoubt = first.isInDoubt || (settings.isTransactional && this.batches.some((it) => it.isInDoubt))
-    if (outcome.error === undefined && isRetriable(errorCode)) return this.backOff(this.route, error, now)
-    if (hasDoubt) {
-      const isForContent = isTooLarge || invalidRecordCodes.has(errorCode)
-      const refusal = isForContent ? error : (this.probe?.refusal ?? error)
-      if (isForContent && settings.sendsProbes && this.startProbe(first, outcome, refusal)) return
-      for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(refusal)
-    } else if (settings.isTransactional ? outcome.awaitsIdentity === true : lostStateCodes.has(errorCode)) {
-      this.backOff(this.route, error, now)
-    } else if (outcome.needsPlainBatch === true) {
-      return this.restart()
-    } else if (recordErrors.some((it) => it.batchIndex >= 0 && it.batchIndex < first.recordCount)) {
-      for (const it of recordErrors) first.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage), true)
-    } else if (!isTooLarge && !invalidRecordCodes.has(errorCode)) {
-      first.failAll(error)
-    } else if (isTooLarge && first.isCompressionSkipped && first.recordCount === 1) {
-      settings.compressor.neverSkip(first.sizeBytes - batchHeaderBytes)
-    } else if (first.recordCount === 1) {
-      first.fail(0, error, true)
-    } else {
-      const halfBytes = Math.floor(first.sizeBytes / 2)
-      if (isTooLarge) settings.batchBytesMax = Math.min(settings.batchBytesMax, halfBytes)
-      return this.restart(halfBytes)
+    const halfBytes = Math.floor(first.sizeBytes / 2)
+    const situation = classifyError(this.errorFacts(first, outcome))
+    switch (situation) {
+      case 'retriable':
+        return this.backOff(this.route, error, now)
+      case 'needs-probe':
+        if (!this.startProbe(first, outcome, error)) this.failInDoubt(first, error)
+        return
+      case 'refused-in-doubt':
+        // A probe that is out of order only shows that the doubt remains. The refusal before it is the cause.
+        return this.failInDoubt(first, isContentError(outcome.errorCode) ? error : (this.probe?.refusal ?? error))
+      case 'sequence-lost':
+        this.backOff(this.route, error, now)
+        return this.restart()
+      case 'codec-refused':
+        return this.restart()
+      case 'records-named':
+        this.failNamed(first, outcome, true)
+        return this.restart()
+      case 'batch-refused':
+        first.failAll(error)
+        return this.restart()
+      case 'needs-compression':
+        settings.compressor.neverSkip(first.sizeBytes - batchHeaderBytes)
+        return this.restart()
+      case 'record-refused':
+        first.fail(0, error, true)
+        return this.restart()
+      case 'batch-too-large':
+        settings.batchBytesMax = Math.min(settings.batchBytesMax, halfBytes)
+        return this.restart(halfBytes)
+      case 'invalid-record-unnamed':
+        return this.restart(halfBytes)
+      default:
+        return unreachable(situation)
     }
+  }
+
+  private failNamed(batch: ProduceBatch, outcome: Outcome, isRefused: boolean): void {
+    for (const it of outcome.recordErrors ?? []) batch.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage), isRefused)
+  }
+
+  private failInDoubt(first: ProduceBatch, refusal: AdminError): void {
+    for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(refusal)
     this.restart()
   }
 
-  /** Fails the records that the refusal names, and puts a probe with the next record first. Returns false if no probe is safe or needed. */
+  /** Fails the records that the refusal names, and puts a probe with the next record first. Returns false if no record in doubt is left. */
   private startProbe(refused: ProduceBatch, outcome: Outcome, refusal: AdminError): boolean {
     const { identity, probe } = this
-    if (identity === null || (probe === null ? refused.recordCount === 1 : probe.isInDoubt)) return false
-    for (const it of outcome.recordErrors ?? []) refused.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage))
+    assert(identity !== null, 'a batch that was sent has an identity')
+    this.failNamed(refused, outcome, false)
     if (probe !== null) this.batches.shift()?.failAll(refusal)
     if (!this.batches.some((it) => it.isInDoubt && it.pendingCount > 0)) return false
     const batch = this.batches.find((it) => it.pendingCount > 0)?.takeFirst()

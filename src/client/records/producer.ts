@@ -1,3 +1,4 @@
+import { unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { addTo, grouped } from '../../base/grouped.ts'
 import { messageOf } from '../../base/log-text.ts'
@@ -11,6 +12,7 @@ import { AdminError, asAdminError, check, hasCode, isRetriableError } from '../.
 import { findTopic, lookupPauseMs } from './await-topic.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { realId } from '../../network/client/stand-in-ids.ts'
+import { classifyQueue } from './batch-retry.ts'
 import { unsupported } from './broker-needs.ts'
 import { type Delivery, SendCall } from './delivery.ts'
 import { inFlightMax, type Outcome, PartitionQueue, type ProducerIdentity, type TopicSettings } from './partition-queue.ts'
@@ -72,6 +74,18 @@ interface Placement {
   readonly clusterId: string | null
   readonly topicId: string
   readonly partitionCount: number
+}
+
+interface ReadyQueue {
+  readonly queue: PartitionQueue
+  /** The topic id, the leader and its epoch. */
+  readonly route: string
+}
+
+interface SendPlan {
+  readonly byLeader: ReadonlyMap<NodeId, readonly ReadyQueue[]>
+  /** The earliest end of another queue's delay. */
+  readonly wakeAt: Millis
 }
 
 interface Sent {
@@ -448,30 +462,71 @@ export class Producer {
     for (const topic of this.replaced.values()) this.maybePlaceAgain(topic)
     this.admitWaiting()
     this.isViewStale = null
-    let wakeAt = NEVER
-    const byLeader = new Map<NodeId, { queue: PartitionQueue; route: string }[]>()
-    // A failed record can cancel others, which must then not be sent.
+    this.dropFailedRecords(now)
+    const { byLeader, wakeAt } = this.planSends(now)
+    this.maybeRequestId()
+    // A partition without a leader may just have failed records, and thereby cancelled others. The next iteration drops those first.
+    if (!this.isSweepDue) for (const [leader, ready] of byLeader) this.sendTo(leader, ready, now)
+    for (const queue of this.active) if (queue.batches.length === 0) this.active.delete(queue)
+    this.notifyWaiters()
+    this.setTimer(Math.min(wakeAt, this.sweepAt), now)
+  }
+
+  /** A failed record can cancel others, which must then not be sent. This therefore repeats until no record fails. */
+  private dropFailedRecords(now: Millis): void {
     do {
       if (this.isSweepDue || now >= this.sweepAt) this.sweep(null)
       for (const queue of this.active) queue.dropFailed(this.identity)
     } while (this.isSweepDue)
+  }
+
+  /** Finds the queues that may send now, and starts the lookups of missing leaders. */
+  private planSends(now: Millis): SendPlan {
+    const byLeader = new Map<NodeId, ReadyQueue[]>()
+    let wakeAt = NEVER
     for (const queue of this.active) {
       if (queue.batches.length === 0 || this.replaced.has(queue.topic)) continue
       if (this.transaction === null && queue.isExhausted(this.identity)) this.identity = null
       const { id, epoch, errorCode } = this.view.leaderOf(queue)
       const route = `${this.view.topic(queue.topic)?.id} ${id} ${epoch}`
-      if (id < 0 && now >= queue.readyAt(route)) this.onNoLeader(queue, route, errorCode, now)
-      const readyAt = Math.max(queue.readyAt(route), this.brokers.get(id)?.throttledUntil ?? -Infinity)
-      if (readyAt > now) wakeAt = Math.min(wakeAt, readyAt)
-      else if (id >= 0 && this.transaction?.includes(queue) !== false) addTo(byLeader, id, { queue, route })
+      const situation = classifyQueue({ now, hasLeader: id >= 0, retryAt: queue.readyAt(route), throttledUntil: this.throttleEnd(id) })
+      switch (situation.type) {
+        case 'delayed':
+          wakeAt = Math.min(wakeAt, situation.until)
+          break
+        case 'leaderless':
+          this.onNoLeader(queue, route, errorCode, now)
+          wakeAt = Math.min(wakeAt, queue.readyAt(route))
+          break
+        case 'ready':
+          if (this.transaction?.includes(queue) !== false) addTo(byLeader, id, { queue, route })
+          break
+        default:
+          unreachable(situation)
+      }
     }
-    if (this.identity === null && this.transaction === null && !this.isIdle() && !this.isRequestingId) void this.requestId()
-    if (!this.isSweepDue) for (const [leader, ready] of byLeader) this.sendTo(leader, ready, now)
-    for (const queue of this.active) if (queue.batches.length === 0) this.active.delete(queue)
-    if (this.bufferWaits.length > 0 && this.waiting.length === 0) for (const resolve of this.bufferWaits.splice(0)) resolve()
+    return { byLeader, wakeAt }
+  }
+
+  private throttleEnd(broker: NodeId): Millis {
+    return this.brokers.get(broker)?.throttledUntil ?? -Infinity
+  }
+
+  private maybeRequestId(): void {
+    // A transactional producer gets its identity from its owner.
+    if (this.transaction !== null) return
+    if (this.identity !== null || this.isRequestingId) return
+    if (!this.isIdle()) void this.requestId()
+  }
+
+  private notifyWaiters(): void {
+    if (this.waiting.length > 0) {
+      // With an empty buffer, no response will start the iteration that admits these records.
+      if (this.active.size === 0 && this.unplacedBytes === 0) this.wake()
+      return
+    }
+    if (this.bufferWaits.length > 0) for (const resolve of this.bufferWaits.splice(0)) resolve()
     if (this.isIdle()) this.onIdle()
-    else if (this.waiting.length > 0 && this.active.size === 0 && this.unplacedBytes === 0) this.wake()
-    this.setTimer(Math.min(wakeAt, this.sweepAt), now)
   }
 
   private admitWaiting(): void {
@@ -532,7 +587,7 @@ export class Producer {
     const timedOut = (reason: string): AdminError => new AdminError('REQUEST_TIMED_OUT', `Cannot produce within the timeout: ${reason}.`)
     const isThrottled = (until: Millis): boolean => now - until < this.sendTimeoutMs / attemptsPerTimeout
     for (const queue of this.active) {
-      const throttledUntil = this.brokers.get(this.view.leaderOf(queue).id)?.throttledUntil ?? -Infinity
+      const throttledUntil = this.throttleEnd(this.view.leaderOf(queue).id)
       const progressAt = queue.lastError === null ? Math.max(queue.acknowledgedAt, throttledUntil) : queue.acknowledgedAt
       const notBefore = this.options.extendsTimeouts === true ? progressAt + this.sendTimeoutMs : -Infinity
       let overQuota: AdminError | undefined
@@ -584,7 +639,7 @@ export class Producer {
     this.wake()
   }
 
-  private sendTo(leader: NodeId, ready: readonly { queue: PartitionQueue; route: string }[], now: Millis): void {
+  private sendTo(leader: NodeId, ready: readonly ReadyQueue[], now: Millis): void {
     const broker = this.brokers.get(leader) ?? { inFlight: 0, throttledUntil: -Infinity }
     this.brokers.set(leader, broker)
     for (let next = 0; broker.inFlight < inFlightMax;) {
