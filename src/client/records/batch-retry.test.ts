@@ -68,6 +68,7 @@ const codesAfterAppend = [
   ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
 ]
+const codeOfNewerBroker = 9_999
 const cancelled = new AdminError('CANCELLED', 'Cancelled.')
 
 /** One producer's life. The faults end after a while, so every record must get an outcome. */
@@ -192,7 +193,7 @@ class Run {
     if (this.happens('denial', 0.05)) return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     const outcome = this.leader.append(bytes)
     if (outcome.needsPlainBatch === true) this.compressor.disable()
-    if (this.happens('denial', 0.02)) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
+    if (this.happens('denial', 0.02)) return { errorCode: prng.pick([ErrorCode.UNKNOWN_SERVER_ERROR, codeOfNewerBroker]) }
     return this.happens('lost response', 0.25) ? { errorCode: prng.pick(codesAfterAppend) } : outcome
   }
 }

@@ -10,7 +10,7 @@
 // Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
-import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
 
 const tooLargeCodes: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
 const invalidRecordCodes: ReadonlySet<number> = new Set([ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP])
@@ -50,7 +50,8 @@ export function classifyAttempt({ errorCode, isUnsent, isProbe }: AttemptFacts):
   // A probe shares its sequence number with another batch, which may be the one that the broker has.
   if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return isProbe ? 'not-stored' : 'stored'
   if (isUnsent) return 'not-stored'
-  return doubtfulCodes.has(errorCode) ? 'in-doubt' : 'not-stored'
+  // An unknown code counts as UNKNOWN_SERVER_ERROR.
+  return doubtfulCodes.has(ErrorCode[errorName(errorCode)]) ? 'in-doubt' : 'not-stored'
 }
 
 /** The error of a partition's first batch, once all attempts have ended. The errors of the later batches are only its consequences. */
