@@ -155,6 +155,7 @@ class Run {
   private damage(): void {
     const { prng, queue, leader } = this
     if (this.happens('lower limit', 0.05)) leader.bytesMax = prng.pick([100, 400, 900])
+    if (this.happens('lower limit', 0.02)) leader.refusesCompression = true
     if (queue.batches.length > 0 && this.happens('cancellation', 0.05)) prng.pick(queue.batches).fail(prng.below(2), cancelled)
     // The promise does not cover a leader that forgets a batch before its retry.
     const isSettled = this.late.length === 0 && !queue.batches.some((it) => it.isInDoubt)
@@ -246,6 +247,29 @@ test('with doubt, a good record fails only beside a bad one, and never as not st
       if (!run.bad.has(number)) assert.ok(typeof outcome === 'number' || (hasRefusals && outcome === 'unknown'), `record ${number}`)
   })
 })
+
+for (const isStored of [false, true]) {
+  test(`a batch in doubt whose compression is refused is stored once: ${isStored ? 'stored' : 'lost'} at first`, () => {
+    const leader = new Leader()
+    const settings = { name: 't', compressor: new Compressor(undefined), isTransactional: false, sendsProbes: true, batchBytesMax: 9_000 }
+    const queue = new PartitionQueue(settings, 0)
+    const outcomes: unknown[] = []
+    const onOutcome = (_: number, __: unknown, outcome: unknown): void => void outcomes.push(outcome)
+    const delivery = { deadline: Infinity, cancellation: null, awaitsSentRecords: false, onStored: onOutcome, onFailed: onOutcome }
+    const record = { key: null, value: Buffer.alloc(2_000, 7), headers: [] }
+    const attempt = (respond: (bytes: Buffer) => Outcome): void => {
+      const batch = queue.take('', identity, 0)
+      if (batch?.sealed) queue.onOutcome(batch, respond(batch.sealed), 0)
+    }
+    leader.bytesMax = Infinity
+    queue.append(record, encodedBytes(record), 0, delivery, 0)
+    attempt((bytes) => ({ ...(isStored && leader.append(bytes)), errorCode: ErrorCode.NETWORK_EXCEPTION }))
+    leader.refusesCompression = true
+    attempt((bytes) => leader.append(bytes))
+    attempt((bytes) => leader.append(bytes))
+    assert.deepEqual([outcomes, leader.log], [[0], [7]])
+  })
+}
 
 test('inconsistent responses fail no assertion, and each record gets one outcome', () => {
   forEachRun(300, faults, (run) => assert.equal(run.outcomes.size, recordCount))

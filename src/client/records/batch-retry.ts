@@ -5,9 +5,9 @@
 // record was stored, the record fails as "may have been stored". A duplicate is possible only if a broker forgets the producer between
 // storing a batch and receiving its retry.
 //
-// A broker stores a producer's batches only in the order of their sequence numbers, and recognizes an unchanged retry. A batch is *in doubt*
-// if an attempt may have stored it, or may still do so. Such a batch never gets new sequence numbers: it is sent unchanged, or it fails.
-// Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
+// A broker stores a producer's batches only in the order of their sequence numbers, and recognizes a retry by its first and last one.
+// A batch is *in doubt* if an attempt may have stored it, or may still do so. Such a batch is sent with the same records and numbers, or it
+// fails. Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
 import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
@@ -81,6 +81,8 @@ export interface ErrorFacts {
 export type ErrorSituation =
   /** The cause may pass. The batch is sent again unchanged, after a back-off. */
   | 'retriable'
+  /** The batch is sent again with the same records and sequence numbers, but without compression. */
+  | 'codec-refused'
   /**
    * A batch in doubt is refused for its content, but an earlier attempt may have met other limits. The next record that is not known to be
    * bad is sent alone, as a *probe* with the batch's base sequence. A broker stores at most one of the two, so a stored probe ends the doubt.
@@ -94,8 +96,6 @@ export type ErrorSituation =
 type RebuildSituation =
   /** The broker does not accept the producer's sequence or identity. All records are sent again, after a back-off. */
   | 'sequence-lost'
-  /** All records are sent again without compression. */
-  | 'codec-refused'
   /** The named records fail, and the others are sent again. */
   | 'records-named'
   /** The reason would apply to any record, such as a missing ACL. All records of the batch fail. */
@@ -116,12 +116,13 @@ export function classifyError(facts: ErrorFacts): ErrorSituation {
 }
 
 export function assertNoDuplicate({ isInDoubt }: Pick<ErrorFacts, 'isInDoubt'>, situation: ErrorSituation): void {
-  const keepsSequence = situation === 'retriable' || situation === 'needs-probe'
+  const keepsSequence = ['retriable', 'codec-refused', 'needs-probe'].includes(situation)
   if (isInDoubt) assert(keepsSequence || situation === 'refused-in-doubt', 'a batch in doubt is never rebuilt')
 }
 
 function errorSituation(facts: ErrorFacts): ErrorSituation {
   if (isRetriable(facts.errorCode) && !facts.isFinal) return 'retriable'
+  if (facts.needsPlainBatch) return 'codec-refused'
   if (mayRebuild(facts)) return rebuildSituation(facts)
   return mayProbe(facts) ? 'needs-probe' : 'refused-in-doubt'
 }
@@ -142,7 +143,6 @@ function mayProbe({ errorCode, sendsProbes, recordCount, probe }: ErrorFacts): b
 
 function rebuildSituation(facts: ErrorFacts): RebuildSituation {
   if (mayStartNewSequence(facts)) return 'sequence-lost'
-  if (facts.needsPlainBatch) return 'codec-refused'
   if (facts.namesRecords) return 'records-named'
   if (!isContentError(facts.errorCode)) return 'batch-refused'
   if (facts.recordCount > 1) return isTooLarge(facts.errorCode) ? 'batch-too-large' : 'invalid-record-unnamed'

@@ -56,7 +56,7 @@ const acknowledgementAgeMsMax: Millis = 5_000
 /**
  * The unacknowledged batches of one partition, and their sequence numbers. The sealed batches come first. Invariants (decision 0165):
  *
- * 1. A batch in doubt is sent again only unchanged, so the broker recognizes it.
+ * 1. A batch in doubt is sent again only with the same records and sequence numbers, so the broker recognizes it.
  * 2. A second batch is in flight only if this leader has just acknowledged one of this epoch. A leader without the producer's state accepts
  *    any sequence, and would let a batch pass a refused one. With the state, no batch is stored unless those before it are.
  * 3. After an error, nothing is sent until every attempt has ended. Only the first batch's error counts.
@@ -293,6 +293,9 @@ export class PartitionQueue implements TopicPartition {
     switch (situation) {
       case 'retriable':
         return this.backOff(this.route, error, now)
+      case 'codec-refused':
+        for (const batch of this.batches) batch.removeCompression()
+        return
       case 'needs-probe':
         if (!this.startProbe(first, outcome, error)) this.failInDoubt(first, error)
         return
@@ -301,8 +304,6 @@ export class PartitionQueue implements TopicPartition {
         return this.failInDoubt(first, isContentError(outcome.errorCode) ? error : (this.probe?.refusal ?? error))
       case 'sequence-lost':
         this.backOff(this.route, error, now)
-        return this.restart()
-      case 'codec-refused':
         return this.restart()
       case 'records-named':
         this.failNamed(first, outcome, true)

@@ -113,7 +113,7 @@ export class Compressor {
   }
 }
 
-/** Records of one partition, encoded as they arrive. open → sealed. A sealed batch never changes; `repack` copies its records. */
+/** Records of one partition, encoded as they arrive. open → sealed. A sealed batch keeps its records; `repack` copies them. */
 export class ProduceBatch {
   /** Null while the batch is open. */
   sealed: Buffer | null = null
@@ -132,6 +132,7 @@ export class ProduceBatch {
   readonly deliveries: (Delivery | null)[] = []
   private readonly slots: Slot[] = []
   private bytes: Buffer
+  private sealOptions: BatchOptions = {}
   private baseTimestamp: Timestamp = -1
   private maxTimestamp: Timestamp = -1
 
@@ -173,7 +174,16 @@ export class ProduceBatch {
     writeBatchHeader(batch, { ...options, codec: packed?.codec ?? 'none' }, this.recordCount, this.baseTimestamp, this.maxTimestamp)
     this.isCompressed = packed !== null
     this.baseSequence = options.baseSequence
+    this.sealOptions = options
     return (this.sealed = batch)
+  }
+
+  /** The producer id, the epoch and the sequence numbers stay, so a broker still recognizes a retry. */
+  removeCompression(): void {
+    if (!this.isCompressed) return
+    this.sealed = this.bytes.subarray(0, this.sizeBytes)
+    writeBatchHeader(this.sealed, { ...this.sealOptions, codec: 'none' }, this.recordCount, this.baseTimestamp, this.maxTimestamp)
+    this.isCompressed = false
   }
 
   /** Open batches of up to `bytesMax` with the pending records. */
