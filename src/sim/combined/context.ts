@@ -26,12 +26,17 @@ const waitMsMax: Millis = 30_000
 const retryBackoff: Backoff = { firstMs: 25, maxMs: 1_600 }
 
 /** Repeats an attempt until it resolves with null. Any other result describes an obstacle. @throws Violation */
-export async function eventually(world: ClusterWorld, rule: string, attempt: () => Promise<string | null> | string | null): Promise<void> {
-  const deadline = world.clock.mono() + waitMsMax
+export async function eventually(
+  world: ClusterWorld,
+  rule: string,
+  attempt: () => Promise<string | null> | string | null,
+  limitMs = waitMsMax,
+): Promise<void> {
+  const deadline = world.clock.mono() + limitMs
   for (let retries = 0; ; retries += 1) {
     const obstacle = await attempt()
     if (obstacle === null) return
-    checkRule(world.clock.mono() < deadline, rule, () => `after ${waitMsMax / 1000} s, ${obstacle}`)
+    checkRule(world.clock.mono() < deadline, rule, () => `after ${limitMs / 1000} s, ${obstacle}`)
     await sleep(world, backoffMs(retryBackoff, retries))
   }
 }

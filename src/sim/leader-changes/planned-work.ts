@@ -134,9 +134,15 @@ class PlannedWorkRun {
     writer?.errors.clear()
     const [error] = (await reassign(this.admin, [{ topic, partition, to }])).values()
     if (error !== undefined) throw error
-    await eventually(cluster.world, 'REP-15', () => (cluster.partitions[partition]?.replicas.join() === to.join() ? null : 'the move runs'))
+    const obstacle = (): string | null => (cluster.partitions[partition]?.replicas.join() === to.join() ? null : 'the move runs')
+    await eventually(cluster.world, 'REP-15', obstacle, this.copyMsMax())
     await cluster.untilInSync()
     checkRule(writer?.errors.has(ErrorCode.NOT_ENOUGH_REPLICAS) !== true, 'REP-18', () => `the move to ${to.join()} refused acks=all`)
+  }
+
+  /** With small fetches, the slow node copies only about twice as fast as the writers write. Its log is as long as the run. */
+  private copyMsMax(): Millis {
+    return 30_000 + 2 * this.cluster.world.clock.mono()
   }
 
   private async removeLeader(partition: PartitionImage, followers: readonly NodeId[]): Promise<void> {
