@@ -18,6 +18,7 @@ export const testsByFile = {
   'src/broker/replication/truncation.ts': ['src/broker/replication/truncation.test.ts'],
 
   // What a restart keeps
+  'src/broker/replicas/inherited-claim.ts': ['src/broker/replicas/inherited-claim.test.ts'],
 
   // What retention and compaction may delete
   'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],

@@ -1,3 +1,4 @@
+import { unreachable } from '../../base/assert.ts'
 import { sameList } from '../../base/lists.ts'
 import { DiskError } from '../../base/ports.ts'
 import { type Millis, NEVER, type Offset, type Uuid } from '../../base/units.ts'
@@ -8,13 +9,12 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { type FlushClaim, flushClaimField } from '../../protocol/log-end-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
+import { inheritClaim, withIncarnation } from './inherited-claim.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'directories' | 'view' | 'settings'>
 
 export const flushClaimFileName = '.odradek_flush_claim'
 
-/** Of starts that never learned whether their registration was committed. */
-const incarnationsMax = 32
 const flushPollMs: Millis = 100
 const retryMs: Millis = 10_000
 /** The pause between two updates grows with the number of topics: 1 s for 10,000. */
@@ -63,17 +63,22 @@ export class FlushClaimKeeper {
 
   /** Returns the claim of the earlier incarnations. Call it when the logs are open, before the registration. */
   async load(incarnationId: Uuid, isDamaged: boolean): Promise<FlushClaim> {
-    const files = this.online().flatMap((it) => this.read(it) ?? (it.logs.size > 0 ? noClaim : []))
-    const incarnationIds = files[0]?.incarnationIds.filter((id) => files.every((it) => it.incarnationIds.includes(id))) ?? []
-    if (isDamaged || incarnationIds.length === 0) {
-      if (files.some((it) => it !== noClaim)) await this.store(null)
-      return noClaim
+    const directories = this.online().map((it) => ({ claim: this.read(it), hasLogs: it.logs.size > 0 }))
+    const inheritance = inheritClaim({ directories, isDamaged })
+    switch (inheritance.kind) {
+      case 'no-files':
+        return noClaim
+      case 'damaged':
+      case 'unclaimed-logs':
+      case 'different-runs':
+        await this.store(null)
+        return noClaim
+      case 'confirmed':
+        await this.store(withIncarnation(inheritance.claim, incarnationId))
+        return inheritance.claim
+      default:
+        return unreachable(inheritance)
     }
-    const unflushedTopicIds = [...new Set(files.flatMap((it) => it.unflushedTopicIds))].sort()
-    // The first one is known to have registered.
-    const recent = incarnationIds.toSpliced(1, incarnationIds.length - incarnationsMax)
-    await this.store({ incarnationIds: [...recent, incarnationId], unflushedTopicIds })
-    return { incarnationIds, unflushedTopicIds }
   }
 
   /** Call it when the incarnation has registered and its replicas are open. */

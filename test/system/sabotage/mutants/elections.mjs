@@ -119,7 +119,7 @@ export const electionMutants = [
     name: 'a start that finds damage keeps the flush claim',
     history: 'The next start finds only a shorter log',
     rule: 'D-1',
-    edits: [{ file: claim, find: 'isDamaged || incarnationIds', replace: 'incarnationIds' }],
+    edits: [{ file: claim, find: '{ directories, isDamaged }', replace: '{ directories, isDamaged: false }' }],
     detectors: cluster,
   },
   {
