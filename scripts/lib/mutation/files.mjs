@@ -19,6 +19,7 @@ export const testsByFile = {
 
   // What a restart keeps
   'src/broker/replicas/inherited-claim.ts': ['src/broker/replicas/inherited-claim.test.ts'],
+  'src/log/journal/journal-verdict.ts': ['src/log/journal/journal-verdict.test.ts'],
 
   // What retention and compaction may delete
   'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],

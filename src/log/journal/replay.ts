@@ -1,7 +1,8 @@
 /**
- * Decides what a start does with the journal of a log directory, before any log is loaded (decision 0189). Neither the journal nor a marker
- * changes until every segment is durable, so a power loss only repeats the replay.
+ * Replays the journal of a log directory before any log is loaded, and acts on the verdict of `journal-verdict.ts` (decision 0189). Neither
+ * the journal nor a marker changes until every segment is durable, so a power loss only repeats the replay.
  */
+import { assert, unreachable } from '../../base/assert.ts'
 import type { Disk } from '../../base/ports.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { withFile } from '../../base/with-file.ts'
@@ -18,6 +19,7 @@ import {
   visibleFileName,
 } from './files.ts'
 import { newestHeader } from './format.ts'
+import { judgeJournal, type ReplayFindings } from './journal-verdict.ts'
 import { MarkedLogs } from './marked-logs.ts'
 import { type ReplayMode, SegmentReplay } from './segment-replay.ts'
 import { clearReplay, needsReplay, requireReplay } from './version-guard.ts'
@@ -30,6 +32,19 @@ export interface Replayed {
   readonly damage: string | null
 }
 
+/** The arguments of `replayJournal`. */
+interface Start {
+  readonly ports: LogPorts
+  readonly directory: string
+  readonly logs: MarkedLogs
+  readonly isAbandoned: () => boolean
+}
+
+interface ReadJournal {
+  readonly path: string
+  readonly replay: SegmentReplay
+}
+
 /**
  * Replays the journals of a log directory into `logs`, whose locks the caller holds. A damaged journal is replayed as far as possible, and
  * stays. Once `isAbandoned` is true, nothing more is written. Rejects with DiskError or DirectoryProblem.
@@ -40,52 +55,100 @@ export async function replayJournal(
   isAbandoned: () => boolean,
   logs = new MarkedLogs(ports.disk, [directory]),
 ): Promise<Replayed> {
-  const { clock, disk, log } = ports
-  const totals = { bytes: 0, segments: 0, damage: null }
-  const run = async (path: string, mode: ReplayMode): Promise<SegmentReplay> => {
-    const startedAt = clock.mono()
-    const replay = await new SegmentReplay(disk, mode, isAbandoned).run(directory, path, logs)
-    if (mode === 'current' || replay.bytes > 0) logReplayed(ports, directory, replay, Math.round(clock.mono() - startedAt))
-    totals.bytes += replay.bytes
-    totals.segments += replay.written.size
-    return replay
-  }
+  const { disk } = ports
   const path = findJournal(disk, directory)
-  const isNeeded = needsReplay(disk, directory)
-  const corruptPath = `${directory}/${corruptFileName}`
-  const wasDamaged = disk.exists(corruptPath)
-  if (isNeeded && path === undefined && !wasDamaged) throw missingJournal(directory)
+  const isRequired = needsReplay(disk, directory)
+  const hasUnreportedDamage = disk.exists(`${directory}/${corruptFileName}`)
   if (disk.exists(`${directory}/${successorFileName}`)) disk.remove(`${directory}/${successorFileName}`)
   if (path !== undefined) setSecondJournalAside(ports, directory, path)
-  for (const late of setAsideJournals(disk, directory)) {
-    const { markers } = await run(late.path, 'late')
-    if (isAbandoned()) return totals
-    logs.remove(markers)
+
+  const start = { ports, directory, logs, isAbandoned }
+  // Segments may have returned since an earlier start set their journal aside.
+  const late: SegmentReplay[] = []
+  for (const setAside of setAsideJournals(disk, directory)) {
+    const replay = await replayFile(start, setAside.path, 'late')
+    late.push(replay)
+    if (isAbandoned()) return totalsOf(late)
+    logs.remove(replay.markers)
   }
-  const earlierDamage = wasDamaged ? 'it was damaged or missing at an earlier start' : null
-  if (path === undefined) return { ...totals, damage: earlierDamage }
-  const replay = await run(path, isNeeded ? 'current' : 'verify')
-  if (!isNeeded && replay.missingBytes > 0) throw unexpectedJournal(directory, path)
-  const replayed = { ...totals, damage: (isNeeded ? replay.damage : null) ?? earlierDamage }
-  if (isAbandoned() || replayed.damage !== null) return replayed
-  await clearReplay(disk, directory)
-  if (isAbandoned()) return replayed
-  if (replay.unapplied.size > 0) {
-    const kept = setJournalAside(disk, directory, path, clock.wall())
-    const finding = isNeeded
-      ? `has records of ${replay.unapplied.size} segment(s) that are missing`
-      : 'was already replayed, for example by release 0.6.0'
-    const message = `The journal of ${directory} ${finding}. Keeping it for seven days as ${kept}. If you have moved a partition's directory away, stop the node and put it back; the next start completes it.`
-    log.write('warn', 'journal-set-aside', message)
-  } else {
-    removeJournalFiles(disk, directory)
-    const message = `Deleted the journal of ${directory} without a replay: meta.properties says version=1, and no segment lacks its records. A crash can leave such an unused journal.`
-    if (!isNeeded) log.write('warn', 'journal-discarded', message)
+  const journal = path === undefined ? null : { path, replay: await replayFile(start, path, isRequired ? 'current' : 'verify') }
+  const totals = totalsOf(journal === null ? late : [...late, journal.replay])
+
+  const verdict = judgeJournal({ isRequired, hasUnreportedDamage, replay: journal === null ? null : findingsOf(journal.replay) })
+  switch (verdict.kind) {
+    case 'no-journal':
+      return totals
+    case 'missing':
+      throw missingJournal(directory)
+    case 'damaged':
+      return { ...totals, damage: verdict.damage }
+    case 'unexpected':
+      throw unexpectedJournal(directory, existing(journal).path)
+    case 'absent-segments':
+      await retire(start, existing(journal), (it) => keepForAbsentSegments(start, it, isRequired))
+      return totals
+    case 'replayed':
+      await retire(start, existing(journal), () => removeJournalFiles(disk, directory))
+      return totals
+    case 'unused':
+      await retire(start, existing(journal), () => discardUnused(start))
+      return totals
+    default:
+      return unreachable(verdict)
   }
+}
+
+async function replayFile({ ports, directory, logs, isAbandoned }: Start, path: string, mode: ReplayMode): Promise<SegmentReplay> {
+  const { clock, disk } = ports
+  const startedAt = clock.mono()
+  const replay = await new SegmentReplay(disk, mode, isAbandoned).run(directory, path, logs)
+  if (mode === 'current' || replay.bytes > 0) logReplayed(ports, directory, replay, Math.round(clock.mono() - startedAt))
+  return replay
+}
+
+function totalsOf(replays: readonly SegmentReplay[]): Replayed {
+  const bytes = replays.reduce((sum, it) => sum + it.bytes, 0)
+  const segments = replays.reduce((sum, it) => sum + it.written.size, 0)
+  return { bytes, segments, damage: null }
+}
+
+function findingsOf({ damage, missingBytes, unapplied }: SegmentReplay): ReplayFindings {
+  return { damage, missingBytes, absentSegments: unapplied.size }
+}
+
+function existing(journal: ReadJournal | null): ReadJournal {
+  assert(journal !== null, 'the verdict is about a journal that does not exist')
+  return journal
+}
+
+/** Ends the directory's dependence on its journal. Each step is durable before the next, so a power loss leaves a state that opens. */
+async function retire(
+  { ports, directory, logs, isAbandoned }: Start,
+  journal: ReadJournal,
+  dispose: (journal: ReadJournal) => void,
+): Promise<void> {
+  if (isAbandoned()) return
+  await clearReplay(ports.disk, directory)
+  if (isAbandoned()) return
+  dispose(journal)
   // A journal that returned without its markers would be set aside for no reason.
-  await disk.syncDirectory(directory)
-  if (!isAbandoned()) logs.remove(replay.markers)
-  return replayed
+  await ports.disk.syncDirectory(directory)
+  if (!isAbandoned()) logs.remove(journal.replay.markers)
+}
+
+function keepForAbsentSegments({ ports, directory }: Start, { path, replay }: ReadJournal, isRequired: boolean): void {
+  const kept = setJournalAside(ports.disk, directory, path, ports.clock.wall())
+  const finding = isRequired
+    ? `has records of ${replay.unapplied.size} segment(s) that are missing`
+    : 'was already replayed, for example by release 0.6.0'
+  const message = `The journal of ${directory} ${finding}. Keeping it for seven days as ${kept}. If you have moved a partition's directory away, stop the node and put it back; the next start completes it.`
+  ports.log.write('warn', 'journal-set-aside', message)
+}
+
+function discardUnused({ ports, directory }: Start): void {
+  removeJournalFiles(ports.disk, directory)
+  const message = `Deleted the journal of ${directory} without a replay: meta.properties says version=1, and no segment lacks its records. A crash can leave such an unused journal.`
+  ports.log.write('warn', 'journal-discarded', message)
 }
 
 /** The two names hold different journals if files were moved there and back, or if release 0.6.0 ran in between. Either may be the newer. */

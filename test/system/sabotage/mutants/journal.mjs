@@ -126,14 +126,14 @@ export const journalMutants = [
     name: 'a set-aside journal overwrites newer records',
     history: 'A partition has grown since its markers were copied',
     rule: 'S-11',
-    edits: [edit('journal/replay', "run(late.path, 'late')", "run(late.path, 'current')")],
+    edits: [edit('journal/replay', "replayFile(start, setAside.path, 'late')", "replayFile(start, setAside.path, 'current')")],
     detectors: [{ test: 'log/journal/replay.test.ts' }],
   },
   {
     name: 'a journal with unapplied entries is deleted',
     history: 'A partition that returns lacks its last records',
     rule: 'S-11',
-    edits: [edit('journal/replay', 'replay.unapplied.size > 0', 'false')],
+    edits: [edit('journal/replay', 'absentSegments: unapplied.size', 'absentSegments: 0')],
     detectors: [{ test: 'log/journal/replay.test.ts' }],
   },
   {
