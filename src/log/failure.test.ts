@@ -116,7 +116,7 @@ describe('disk failures', () => {
 })
 
 describe('invalid bytes on disk', () => {
-  test('are truncated above the recovery point; below it the log fails to open, unless truncation is allowed', async () => {
+  test('are truncated above the recovery point; below it the log fails to open', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
     for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
@@ -128,7 +128,6 @@ describe('invalid bytes on disk', () => {
     assert.equal((await world.open({ onCorruption: 'refuse' })).logEndOffset, 5)
     world.recoveryPoint = 8
     await assert.rejects(world.open({ onCorruption: 'refuse' }), { name: 'CorruptLogError', validUntil: 5 })
-    assert.equal((await world.open({ onCorruption: 'truncate' })).logEndOffset, 5)
   })
 
   test('in an index cause a rebuild, even after a clean shutdown', async () => {

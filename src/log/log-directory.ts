@@ -50,7 +50,6 @@ export interface LogDirectoryOptions {
   readonly path: string
   readonly shared: LogShared
   readonly producerIdExpirationMs: number
-  readonly onCorruption: 'refuse' | 'truncate'
   /** The number of logs opened or recovered concurrently (num.recovery.threads.per.data.dir). */
   readonly openConcurrency: number
   /** Without it, no journal is written. An existing one is always replayed. */
@@ -358,11 +357,10 @@ export class LogDirectory {
     const { topic, partition } = of
     assert(!this.open.has(partitionName(topic, partition)), 'the current log is not in this directory')
     this.prepareName(topic, partition)
-    const { onCorruption } = this.options
     const path = renamedPath(this.ports, `${this.path}/${of.name}`, '-future')
     this.forget(partitionName(topic, partition))
     try {
-      const log = await this.openLog(() => path, topic, partition, topicId, of.config, { onCorruption })
+      const log = await this.openLog(() => path, topic, partition, topicId, of.config, { onCorruption: 'refuse' })
       this.futureLogs.add(log)
       return log
     } catch (error) {
@@ -727,7 +725,7 @@ export class LogDirectory {
     const { topic, partition, path, isFuture } = found
     const { cleanShutdown, isCheckpointCurrent, replayed } = this
     const copiedLogStart = this.checkpoints.copiedLogStart(partitionName(topic, partition))
-    const how = isFuture ? { onCorruption: this.options.onCorruption } : { copiedLogStart, isCheckpointCurrent }
+    const how = isFuture ? { onCorruption: 'refuse' as const } : { copiedLogStart, isCheckpointCurrent }
     const open = (): Promise<PartitionLog> =>
       this.openLog(() => path, topic, partition, null, config, { cleanShutdown, ...how, ...(replayed && { replayed }) })
     if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
@@ -765,7 +763,7 @@ export class LogDirectory {
       shared: this.options.shared,
       onAppended: this.onAppended,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
-      onCorruption: this.options.onCorruptionDetected === undefined ? this.options.onCorruption : 'keep',
+      onCorruption: this.options.onCorruptionDetected === undefined ? 'refuse' : 'keep',
       onFailure: (error) => this.goOffline(error),
       // Corruption in a future log is not reported, because the current log still has the data.
       onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onCorruptionDetected?.(topic, partition, error) : undefined),

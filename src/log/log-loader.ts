@@ -569,7 +569,6 @@ async function rewindTo(recovery: Recovery, offset: Offset): Promise<void> {
  */
 async function corruptionAt(recovery: Recovery, segment: Segment, end: InvalidBatch): Promise<CorruptLogError | null> {
   const { options, logEndOffset } = recovery
-  if (options.onCorruption === 'truncate') return null
   const error = (why: string) => new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
   if (logEndOffset < options.recoveryPoint) return error(`below the recovery point ${options.recoveryPoint}`)
   if (!recovery.hasAllWrites && !recovery.marked.includes(segment)) return null
@@ -623,7 +622,7 @@ async function dropFrom(recovery: Recovery, first: number): Promise<void> {
 /** A log that ends below its recovery point has lost durable data. */
 function checkRecoveryPoint(recovery: Recovery): void {
   const { options, segments, logEndOffset, logStartOffset } = recovery
-  if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return
+  if (logEndOffset >= options.recoveryPoint) return
   if (options.recoveryPoint <= Math.min(options.logStartOffset, logStartOffset)) return
   const reason = `the log ends at ${logEndOffset}, below its recovery point ${options.recoveryPoint}`
   if (options.onCorruption !== 'keep') throw new CorruptLogError(options.directory, 0, logEndOffset, reason)

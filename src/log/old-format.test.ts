@@ -47,7 +47,7 @@ for (const [magic, valueBytes] of [
 
   describe(`a message of format ${magic} with a value of ${valueBytes} bytes`, () => {
     test('stops recovery, also above the recovery point, and nothing is truncated or deleted', async () => {
-      for (const options of [{}, { onCorruption: 'truncate' }, { pageCacheSurvived: true }] as const) {
+      for (const options of [{}, { onCorruption: 'keep' }, { pageCacheSurvived: true }] as const) {
         const { world, content } = await logStartingWith(() => message(0))
         world.recoveryPoint = 0
         await assert.rejects(world.open(options), namesFormat)

@@ -57,8 +57,8 @@ export interface PartitionLogOptions {
   readonly producerIdExpirationMs: number
   /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */
   readonly verifyAll?: boolean
-  /** The handling of invalid bytes that no crash explains: reject with CorruptLogError, open the log around them, or truncate as Kafka does. */
-  readonly onCorruption: 'refuse' | 'keep' | 'truncate'
+  /** The handling of invalid bytes that no crash explains: reject with CorruptLogError, or open the log around them. */
+  readonly onCorruption: 'refuse' | 'keep'
   /** If given, a higher `logStartOffset` counts only as far as the leader epoch checkpoint confirms it. */
   readonly copiedLogStart?: Offset
   /** The previous process crashed, but had removed nothing since its last checkpoint (`CheckpointMarker`). */

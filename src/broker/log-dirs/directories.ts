@@ -75,7 +75,6 @@ function openOne(
       path,
       shared,
       producerIdExpirationMs: config.producerIdExpirationMs,
-      onCorruption: 'refuse',
       openConcurrency: recoveryConcurrency,
       journal,
       hasSpaceForJournal: (bytes) => hasSpaceForJournal(ports.disk, config, path, bytes),

@@ -52,7 +52,6 @@ class MoveWorld {
           path,
           shared: { files, tail: new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, this.disk) },
           producerIdExpirationMs: 86_400_000,
-          onCorruption: 'refuse',
           openConcurrency: 2,
         },
       )

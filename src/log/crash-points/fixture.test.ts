@@ -151,7 +151,6 @@ export class CrashWorld {
         path: 'data',
         shared: { files: new OpenFiles(this.disk, 6), tail: new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, this.disk) },
         producerIdExpirationMs: 86_400_000,
-        onCorruption: 'refuse',
         openConcurrency: 2,
       },
     )

@@ -35,7 +35,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
   const open = async (): Promise<LogDirectory> => {
     disk.kill()
     const shared = { files: new OpenFiles(disk, 4), tail: new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, disk) }
-    const options = { path: 'data', shared, producerIdExpirationMs: 2 ** 50, onCorruption: 'refuse', openConcurrency: 2 } as const
+    const options = { path: 'data', shared, producerIdExpirationMs: 2 ** 50, openConcurrency: 2 } as const
     const opened = LogDirectory.open({ clock: new FixedClock(), disk, log: { write } }, options)
     assert.deepEqual((await opened.openAll(() => config)).failed, [])
     return opened

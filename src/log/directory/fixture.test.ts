@@ -29,7 +29,6 @@ export class World {
         path: 'data',
         shared: { files: this.files, tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, this.disk) },
         producerIdExpirationMs: 86_400_000,
-        onCorruption: 'refuse',
         openConcurrency: 4,
         onOffline: (error) => (this.offline = error),
         ...options,

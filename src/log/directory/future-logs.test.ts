@@ -30,7 +30,6 @@ class TwoDirectories {
         path,
         shared: { files: this.files, tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, this.disk) },
         producerIdExpirationMs: 86_400_000,
-        onCorruption: 'refuse',
         openConcurrency: 4,
       },
     )

@@ -32,7 +32,6 @@ function open(disk: MemoryDisk, path = 'data', clock = new FixedClock(), log = s
       path,
       shared: { files: new OpenFiles(disk, 50), tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, disk) },
       producerIdExpirationMs: 86_400_000,
-      onCorruption: 'refuse',
       openConcurrency: 4,
       journal: { ...journalLimitsOf(16 * blockBytes), activationCommits: 0 },
     },

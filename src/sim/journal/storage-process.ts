@@ -51,7 +51,7 @@ export class StorageProcess {
     for (const path of directoryPaths) {
       const directory = LogDirectory.open(
         { clock, disk, log: silentLog, entropy: prng },
-        { path, shared, journal, producerIdExpirationMs: 86_400_000, onCorruption: 'refuse', openConcurrency: 2, onOffline: this.onError },
+        { path, shared, journal, producerIdExpirationMs: 86_400_000, openConcurrency: 2, onOffline: this.onError },
       )
       directory.format({ clusterId: 'cluster', nodeId: 1, directoryId: prng.uuid() })
       const { failed } = await directory.openAll(configOf)

@@ -84,7 +84,7 @@ export const storageMutants = [
       },
       {
         file: recovery,
-        find: "if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return",
+        find: 'if (logEndOffset >= options.recoveryPoint) return',
         replace: "if (options.onCorruption !== '') return",
       },
     ],
