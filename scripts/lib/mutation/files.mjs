@@ -20,6 +20,9 @@ export const testsByFile = {
   // What a restart keeps
   'src/broker/replicas/inherited-claim.ts': ['src/broker/replicas/inherited-claim.test.ts'],
   'src/log/journal/journal-verdict.ts': ['src/log/journal/journal-verdict.test.ts'],
+  'src/log/recovery/scan-plan.ts': ['src/log/recovery/scan-plan.test.ts'],
+  'src/log/recovery/batch-order.ts': ['src/log/recovery/batch-order.test.ts', 'src/log/recovery/recovery.test.ts'],
+  'src/log/recovery/crash-damage.ts': ['src/log/recovery/crash-damage.test.ts', 'src/log/recovery/recovery.test.ts'],
 
   // What retention and compaction may delete
   'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],

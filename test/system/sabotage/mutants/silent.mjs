@@ -38,7 +38,7 @@ export const silentMutants = [
     name: 'a cleanly closed log takes its end offset from its last batch',
     history: 'No checksum covers a batch’s offset, so one flipped bit moves the log end offset',
     rule: 'S-4',
-    edits: [{ file: 'log/log-loader.ts', find: ' || end.nextOffset !== recovery.recoveryPoint) return', replace: ') return' }],
+    edits: [{ file: 'log/recovery/scan-plan.ts', find: 'end.nextOffset !== recoveryPoint', replace: 'false' }],
     detectors: [{ test: 'log/misdirected-write.test.ts' }],
   },
   {

@@ -4,7 +4,8 @@ const compaction = [{ test: 'log/compaction/model.test.ts' }, { test: 'log/compa
 const disturbed = [...compaction, { test: 'log/compaction/concurrent-changes.test.ts' }, { test: 'log/compaction/cleaner.test.ts' }]
 
 const localLog = 'log/local-log.ts'
-const recovery = 'log/log-loader.ts'
+const loader = 'log/log-loader.ts'
+const damage = 'log/recovery/crash-damage.ts'
 const producers = 'log/producers/producer-state.ts'
 const filter = 'log/compaction/batch-filter.ts'
 const plan = 'log/compaction/cleaning-plan.ts'
@@ -15,7 +16,7 @@ export const storageMutants = [
     name: 'recovery does not verify CRCs',
     history: 'Torn writes: a power loss leaves some sectors of the last write, and old data in the others',
     rule: 'S-1',
-    edits: [{ file: recovery, find: 'checkCrc: true', replace: 'checkCrc: false' }],
+    edits: [{ file: 'log/recovery/recover-segment.ts', find: 'checkCrc: true', replace: 'checkCrc: false' }],
     detectors: [log(500)],
   },
   {
@@ -23,11 +24,11 @@ export const storageMutants = [
     history: 'Stale indexes, epochs and producer state are used, and the torn tail is served',
     rule: 'S-1',
     edits: [
-      { file: recovery, find: 'if (insane < 0 && options.cleanShutdown) return', replace: 'if (segments.length > 0) return' },
+      { file: loader, find: 'if (!seemsCleanlyClosed(facts)) return planScan(facts)', replace: '' },
       {
-        file: recovery,
-        find: 'if (end.problem !== null || end.nextOffset !== recovery.recoveryPoint) return',
-        replace: 'if (segments.length === 0) return',
+        file: 'log/recovery/scan-plan.ts',
+        find: "if (end.problem !== null) return 'unexpected-end'",
+        replace: "if (end.position >= 0) return 'confirmed'",
       },
     ],
     detectors: [log(300)],
@@ -63,13 +64,7 @@ export const storageMutants = [
     name: 'recovery truncates invalid batches after a process crash too',
     history: 'The page cache survives a process crash, so an invalid batch is corruption of records that the cluster relies on',
     rule: 'S-5',
-    edits: [
-      {
-        file: recovery,
-        find: 'if (!recovery.hasAllWrites && !recovery',
-        replace: 'if (recovery.hasAllWrites !== undefined && !recovery',
-      },
-    ],
+    edits: [{ file: damage, find: "if (facts.hasAllWrites) return 'torn-or-corrupt'", replace: '' }],
     detectors: [{ test: 'log/torn-write.test.ts' }],
   },
   {
@@ -77,16 +72,8 @@ export const storageMutants = [
     history: 'Protocol-aware recovery (FAST ’18): one flipped bit in the middle of a log silently drops all later records',
     rule: 'S-5',
     edits: [
-      {
-        file: recovery,
-        find: 'if (logEndOffset < options.recoveryPoint) return error(',
-        replace: 'if (logEndOffset < 0) return error(',
-      },
-      {
-        file: recovery,
-        find: 'if (logEndOffset >= options.recoveryPoint) return',
-        replace: "if (options.onCorruption !== '') return",
-      },
+      { file: damage, find: 'facts.logEndOffset < facts.recoveryPoint', replace: 'false' },
+      { file: damage, find: 'Math.max(logEndOffset, logStartOffset) < recoveryPoint', replace: 'false' },
     ],
     detectors: [log(500)],
   },
@@ -140,7 +127,7 @@ export const storageMutants = [
     name: 'recovery restores the producer state from the last snapshot only',
     history: 'A duplicate is accepted after a leader change, because the appends after the snapshot were forgotten',
     rule: 'REP-12',
-    edits: [{ file: recovery, find: 'append === null ? null : producers.apply(append)', replace: 'null' }],
+    edits: [{ file: 'log/recovery/recovered-log.ts', find: 'append === null ? null : this.producers.apply(append)', replace: 'null' }],
     detectors: [log(200)],
   },
   {

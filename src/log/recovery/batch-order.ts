@@ -1,0 +1,94 @@
+/**
+ * Decides whether a batch with a valid CRC belongs where a scan has found it. The CRC covers neither the base offset nor the leader epoch,
+ * and a misdirected write or an interrupted truncation leaves whole batches in the wrong place. Only their order shows that.
+ *
+ * Promise: the accepted batches have ascending offsets within their segment's range, and epochs that never fall. If one batch has a raised
+ * offset or epoch, that batch is rejected, and not the intact ones that seem out of order after it. Beyond that, a later batch is rejected
+ * or none: a raised offset passes in a log with other gaps, and a raised epoch passes unless a lower one follows in the same segment.
+ */
+import type { Epoch, Offset } from '../../base/units.ts'
+import type { BatchHeader } from '../../protocol/records/batch-header.ts'
+import { relativeOffsetMax } from '../segments/segment.ts'
+
+export type OrderedBatch = Pick<BatchHeader, 'baseOffset' | 'lastOffset' | 'leaderEpoch'>
+
+/** The offsets that a segment may hold. */
+export interface SegmentRange {
+  readonly baseOffset: Offset
+  /** The base offset of the next segment, or Infinity. */
+  readonly nextBaseOffset: Offset
+}
+
+/** The end of the batches that were accepted so far. */
+export interface AcceptedEnd {
+  readonly logEndOffset: Offset
+  readonly latestEpoch: Epoch
+}
+
+export interface Disorder {
+  readonly kind: 'wrong-offset' | 'lower-epoch'
+  readonly problem: string
+}
+
+/** Null if the batch may follow the accepted ones. An offset gap is allowed, because compaction leaves gaps. */
+export function findDisorder(batch: OrderedBatch, segment: SegmentRange, end: AcceptedEnd): Disorder | null {
+  const { baseOffset, lastOffset, leaderEpoch } = batch
+  if (lastOffset >= segment.nextBaseOffset)
+    return wrongOffset(`offset ${lastOffset} belongs to the next segment, which starts at ${segment.nextBaseOffset}`)
+  if (baseOffset < end.logEndOffset) return wrongOffset(`offset ${baseOffset} is out of order after ${end.logEndOffset - 1}`)
+  if (lastOffset - segment.baseOffset > relativeOffsetMax)
+    return wrongOffset(`offset ${lastOffset} is too far from the segment's base offset ${segment.baseOffset}`)
+  if (leaderEpoch < end.latestEpoch)
+    return { kind: 'lower-epoch', problem: `leader epoch ${leaderEpoch} is out of order after ${end.latestEpoch}` }
+  return null
+}
+
+function wrongOffset(problem: string): Disorder {
+  return { kind: 'wrong-offset', problem }
+}
+
+/** Whether a scan may continue at this batch after corrupt bytes. Those held at least one record, so the batch must leave a gap. */
+export function mayFollowCorruption(batch: OrderedBatch, segment: SegmentRange, end: AcceptedEnd): boolean {
+  const offsetMax = segment.nextBaseOffset === Infinity ? segment.baseOffset + relativeOffsetMax : segment.nextBaseOffset - 1
+  return batch.baseOffset > end.logEndOffset && batch.lastOffset <= offsetMax && batch.leaderEpoch >= end.latestEpoch
+}
+
+export interface LastBatchFacts {
+  /** What the scan found after the last batch that it accepted. */
+  readonly followedBy: 'next-segment' | 'log-end' | 'lower-epoch' | 'invalid-bytes'
+  /** The batch began an epoch that the leader epoch checkpoint lacks. */
+  readonly beganUnknownEpoch: boolean
+  /** An offset gap precedes the batch, and it is the only gap that the scan of this log has found. */
+  readonly followsOnlyGap: boolean
+  /** The log is not known to be compacted. */
+  readonly isContiguous: boolean
+  /** The log opens around corrupt bytes. The alternative is a refusal, for which any rejected batch suffices. */
+  readonly keepsCorruption: boolean
+}
+
+export type LastBatch =
+  /** Nothing casts doubt on the batch. */
+  | 'in-place'
+  /** Its epoch is corrupt, which would put all later batches out of order. It is rejected. */
+  | 'raised-epoch'
+  /** Its offset is corrupt, or a misdirected write has put a later batch here. It is rejected. */
+  | 'misplaced'
+
+/** Judges the last accepted batch when a scan stops. A raised offset or epoch is in order itself, and shows only in what follows it. */
+export function classifyLastBatch(facts: LastBatchFacts): LastBatch {
+  if (hasRaisedEpoch(facts)) return 'raised-epoch'
+  return isMisplaced(facts) ? 'misplaced' : 'in-place'
+}
+
+/** Two batches contradict each other. If the checkpoint knows the first one's epoch, the second one is wrong. */
+function hasRaisedEpoch({ followedBy, beganUnknownEpoch, keepsCorruption }: LastBatchFacts): boolean {
+  if (!keepsCorruption) return false
+  return followedBy === 'lower-epoch' && beganUnknownEpoch
+}
+
+function isMisplaced({ followedBy, followsOnlyGap, isContiguous }: LastBatchFacts): boolean {
+  // The batch ends below the next segment, which confirms its offsets.
+  if (followedBy === 'next-segment') return false
+  // A follower can copy a compacted log without knowing that it is one, but then it usually has several gaps.
+  return isContiguous && followsOnlyGap
+}
