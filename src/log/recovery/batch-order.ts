@@ -49,8 +49,7 @@ function wrongOffset(problem: string): Disorder {
 
 /** Whether a scan may continue at this batch after corrupt bytes. Those held at least one record, so the batch must leave a gap. */
 export function mayFollowCorruption(batch: OrderedBatch, segment: SegmentRange, end: AcceptedEnd): boolean {
-  const offsetMax = segment.nextBaseOffset === Infinity ? segment.baseOffset + relativeOffsetMax : segment.nextBaseOffset - 1
-  return batch.baseOffset > end.logEndOffset && batch.lastOffset <= offsetMax && batch.leaderEpoch >= end.latestEpoch
+  return batch.baseOffset > end.logEndOffset && findDisorder(batch, segment, end) === null
 }
 
 export interface LastBatchFacts {

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { Offset } from '../../base/units.ts'
-import { buildTestBatch, silentLog } from '../../sim/log-world.ts'
+import { buildTestBatch, LogWorld, silentLog } from '../../sim/log-world.ts'
 import { OpenFiles } from '../open-files.ts'
 import { type LoadedLog, loadLog } from '../log-loader.ts'
 import type { PartitionLogOptions } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
+import { segmentName } from '../segments/segment.ts'
 import { TailBudget } from '../tail.ts'
 import {
   directory,
@@ -28,7 +29,7 @@ import {
 type Start = Partial<PartitionLogOptions> & { readonly recoveryPoint: Offset }
 
 /** Adds the situations of the log's warnings to `seen`. */
-function load({ world }: TrueLog, start: Start, seen = new Set<unknown>()): Promise<LoadedLog> {
+function load({ world }: Pick<TrueLog, 'world'>, start: Start, seen = new Set<unknown>()): Promise<LoadedLog> {
   const { disk, clock, config } = world
   const log = {
     ...silentLog,
@@ -189,4 +190,27 @@ test('any files and checkpoints give a log or a CorruptLogError', async () => {
     })
     assert.ok(loaded === null || loaded.logEndOffset >= start.recoveryPoint)
   })
+})
+
+/** A closed log with one batch at each offset. Each inner list is a segment. */
+async function logOf(...segments: readonly (readonly Offset[])[]): Promise<Pick<TrueLog, 'world'>> {
+  const world = new LogWorld()
+  const log = await world.open()
+  for (const offsets of segments) {
+    if (log.logEndOffset > 0) log.roll(0)
+    for (const baseOffset of offsets) log.appendAsFollower(buildTestBatch({ baseOffset, leaderEpoch: 1 }), 1)
+  }
+  await log.close()
+  return { world }
+}
+
+const segmentPath = (baseOffset: Offset): string => `${directory}/${segmentName(baseOffset)}.log`
+
+test('the scan does not continue after corruption at an offset that no index entry can hold', async () => {
+  const log = await logOf([0, 1], [2 ** 40])
+  const zeros = Buffer.alloc(buildTestBatch().length)
+  overwrite(log.world.disk, segmentPath(0), 0, Buffer.concat([zeros, buildTestBatch({ baseOffset: 2 ** 32, leaderEpoch: 1 })]))
+  const loaded = await load(log, { recoveryPoint: 1, pageCacheSurvived: true })
+  assert.equal(loaded.suspectedCorruption?.validUntil, 0)
+  assert.equal(loaded.logEndOffset, 2 ** 40 + 1)
 })
