@@ -196,13 +196,14 @@ async function scanSegments(log: RecoveredLog, { firstSegment, recoveryPoint }: 
 
 /** Compares the end of a scanned segment with the start of the next one. */
 function handleGap(log: RecoveredLog, segment: Segment, nextBaseOffset: Offset): SegmentOutcome {
-  const { options, marked, isContiguous } = log.stored
+  const { options, marked, isContiguous, hasAllWrites } = log.stored
   const { logEndOffset } = log
   if (nextBaseOffset <= logEndOffset) return 'log-continues'
   const situation = classifyGap({
     logEndOffset,
     nextBaseOffset,
     recoveryPoint: options.recoveryPoint,
+    hasAllWrites,
     followsCorruption: marked.includes(segment) || log.hasCorruptRange(segment),
     isContiguous,
     cleanedOffset: options.cleanedOffset ?? null,
@@ -210,7 +211,9 @@ function handleGap(log: RecoveredLog, segment: Segment, nextBaseOffset: Offset):
   switch (situation) {
     case 'corrupt': {
       const reason = `the segment ends at offset ${logEndOffset}, not at ${nextBaseOffset}`
-      log.keepCorruptRange(new CorruptLogError(segment.logPath, segment.size, logEndOffset, reason), nextBaseOffset)
+      const error = new CorruptLogError(segment.logPath, segment.size, logEndOffset, reason)
+      if (options.onCorruption === 'refuse') throw error
+      log.keepCorruptRange(error, nextBaseOffset)
       return 'log-continues'
     }
     case 'not-from-crash':

@@ -8,6 +8,7 @@ const gap: GapFacts = {
   logEndOffset: 15,
   nextBaseOffset: 20,
   recoveryPoint: 12,
+  hasAllWrites: false,
   followsCorruption: false,
   isContiguous: true,
   cleanedOffset: null,
@@ -23,6 +24,13 @@ test('a gap ends the log only if it can be unflushed batches of one segment', ()
 test('a gap after a corrupt segment never ends the log', () => {
   assert.equal(classifyGap({ ...gap, followsCorruption: true }), 'corrupt')
   assert.equal(classifyGap({ ...gap, followsCorruption: true, isContiguous: false }), 'not-from-crash')
+})
+
+test('without a reboot, only a gap above the recovery point of a log that is not compacted is corruption', () => {
+  const afterKill = { ...gap, hasAllWrites: true }
+  assert.equal(classifyGap(afterKill), 'corrupt')
+  assert.equal(classifyGap({ ...afterKill, recoveryPoint: 20 }), 'not-from-crash')
+  assert.equal(classifyGap({ ...afterKill, isContiguous: false }), 'unflushed')
 })
 
 test('a corrupt tail takes as few offsets as are known to cover its records', () => {

@@ -2,12 +2,12 @@
  * Decides whether the damage that a scan finds in a log is the result of a crash, and may be removed, or is corruption. There are three
  * kinds of damage: invalid bytes in a segment, an offset gap between two segments, and a log that ends too early.
  *
- * Promise: no retained record below the recovery point is removed, and no offset below it is assigned again. Above it, invalid bytes are removed
- * only if the crash explains them: a power loss explains any, and a process crash only an incomplete last write. All other invalid bytes
- * are corruption: they stay on disk, and the log reports them or refuses to open.
+ * Promise: no retained record below the recovery point is removed, and no offset below it is assigned again. Above it, the log ends at the
+ * damage only if the crash explains it: a power loss explains any damage, and a process crash only an incomplete last write. All other
+ * damage is corruption: the files stay, and the log reports it or refuses to open.
  *
- * Above the recovery point, two faults pass for a crash: corruption together with a power loss, and the loss of whole batches at the end of
- * a segment. The log then ends before the damage.
+ * Above the recovery point, three faults pass for a crash, and the log ends before them: corruption together with a power loss, the loss of
+ * whole batches at the end of the log, and a gap in a compacted log. Below it, a gap passes for compaction until a read reaches it.
  */
 import { assert } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
@@ -21,11 +21,11 @@ export interface DamageFacts {
   readonly nextBaseOffset: Offset
   /** The records below this offset were fsynced, so no crash can have damaged them. */
   readonly recoveryPoint: Offset
+  /** Odradek wrote the log last, and the machine has not rebooted since. The page cache then has every completed write. */
+  readonly hasAllWrites: boolean
 }
 
 export interface InvalidBytesFacts extends DamageFacts {
-  /** Odradek wrote the log last, and the machine has not rebooted since. The page cache then has every completed write. */
-  readonly hasAllWrites: boolean
   /** An earlier process found the segment corrupt. */
   readonly isMarkedCorrupt: boolean
 }
@@ -60,7 +60,7 @@ export interface GapFacts extends DamageFacts {
 }
 
 export type SegmentGap =
-  /** A corrupt segment has lost its last records. The gap becomes a corrupt range, and the log continues. */
+  /** Records are lost, and no crash explains that. The gap is treated like corrupt bytes. */
   | 'corrupt'
   /** No crash has caused the gap, and compaction may have. The log continues. If records are lost, a read of them reports that. */
   | 'not-from-crash'
@@ -75,6 +75,8 @@ export function classifyGap(facts: GapFacts): SegmentGap {
   if (nextBaseOffset <= (facts.cleanedOffset ?? 0)) return 'not-from-crash'
   // One segment cannot have held that many offsets. A follower has rolled it to copy a compacted log.
   if (nextBaseOffset - logEndOffset > relativeOffsetMax) return 'not-from-crash'
+  // A process crash loses no completed write. In a compacted log, the next start could not distinguish this gap from the cleaner's.
+  if (facts.hasAllWrites && facts.isContiguous) return 'corrupt'
   return 'unflushed'
 }
 
@@ -83,7 +85,7 @@ export function hasLostDurableEnd(logEndOffset: Offset, recoveryPoint: Offset, l
   return Math.max(logEndOffset, logStartOffset) < recoveryPoint
 }
 
-export interface CorruptTailFacts extends Omit<DamageFacts, 'nextBaseOffset'> {
+export interface CorruptTailFacts extends Pick<DamageFacts, 'logEndOffset' | 'recoveryPoint'> {
   readonly cleanShutdown: boolean
   /** The size of the corrupt bytes at the end of the last segment. */
   readonly bytes: number

@@ -214,3 +214,21 @@ test('the scan does not continue after corruption at an offset that no index ent
   assert.equal(loaded.suspectedCorruption?.validUntil, 0)
   assert.equal(loaded.logEndOffset, 2 ** 40 + 1)
 })
+
+test('a segment that is missing or too short after a process crash is reported, and the later ones stay', async () => {
+  for (const lostFrom of [2, 3]) {
+    const log = await logOf([0, 1], [2, 3], [4, 5])
+    const { disk } = log.world
+    if (lostFrom === 2) disk.remove(segmentPath(2))
+    else truncateFile(disk, segmentPath(2), buildTestBatch().length)
+    const before = segmentFiles(disk)
+    const start = { recoveryPoint: 1, pageCacheSurvived: true }
+    await assert.rejects(load(log, { ...start, onCorruption: 'refuse' }), /the segment ends at offset \d, not at 4/)
+    for (const pageCacheSurvived of [true, false]) {
+      const loaded = await load(log, { ...start, pageCacheSurvived })
+      assert.deepEqual([rangesOf(loaded), loaded.logEndOffset], [[[lostFrom, 4]], 6])
+      assert.notEqual(loaded.suspectedCorruption, null)
+    }
+    assert.ok(segmentFiles(disk).equals(before))
+  }
+})
