@@ -63,7 +63,7 @@ export class FlushClaimKeeper {
 
   /** Returns the claim of the earlier incarnations. Call it when the logs are open, before the registration. */
   async load(incarnationId: Uuid, isDamaged: boolean): Promise<FlushClaim> {
-    const directories = this.online().map((it) => ({ claim: this.read(it), hasLogs: it.logs.size > 0 }))
+    const directories = this.online().map((it) => ({ claim: this.read(it), hasLogs: it.logs.size + it.closed.size > 0 }))
     const inheritance = inheritClaim({ directories, isDamaged })
     switch (inheritance.kind) {
       case 'no-files':
@@ -198,7 +198,8 @@ export class FlushClaimKeeper {
       return disk.descriptors.waitingIfShort(() => readChecked(disk, pathIn(directory), flushClaimField.schema))
     } catch (error) {
       this.onFailed(directory, error)
-      return null
+      // The file may be readable at the next start, so it counts as one that confirms nothing, and is removed.
+      return noClaim
     }
   }
 

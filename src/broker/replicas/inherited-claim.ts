@@ -14,8 +14,9 @@ import type { FlushClaim } from '../../protocol/log-end-fields.ts'
 const incarnationsMax = 32
 
 export interface ClaimedDirectory {
-  /** The content of the directory's file. Null if the file is missing or corrupt. */
+  /** The content of the directory's file. Null if the file is missing or corrupt, and without incarnations if it cannot be read. */
   readonly claim: FlushClaim | null
+  /** Includes logs that have not opened yet. */
   readonly hasLogs: boolean
 }
 
@@ -33,7 +34,7 @@ export type Inheritance =
   | { readonly kind: 'damaged' }
   /** A directory has logs but no claim, so nothing shows how its records were written. */
   | { readonly kind: 'unclaimed-logs' }
-  /** No incarnation is in all files, so one directory has missed a run. */
+  /** No incarnation is in all files, so a directory has missed a run or its file cannot be read. */
   | { readonly kind: 'different-runs' }
   /** All directories with logs confirm `claim`. */
   | { readonly kind: 'confirmed'; readonly claim: FlushClaim }
