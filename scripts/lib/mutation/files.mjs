@@ -42,6 +42,7 @@ export const testsByFile = {
   'src/client/records/batch-retry.ts': ['src/client/records/batch-retry.test.ts'],
 
   // What a backup copies, and with which key
+  'src/admin/backup/continuation.ts': ['src/admin/backup/partition-copy.test.ts', 'src/admin/backup/continuation.test.ts'],
 
   // Which backups are kept or restored
 

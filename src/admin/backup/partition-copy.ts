@@ -1,13 +1,12 @@
-// The copy of one partition, and the rules for the batches that may continue it. Pure.
-import { assert } from '../../base/assert.ts'
+// The copy of one partition. continuation.ts decides which batches may continue it. Pure.
+import { assert, unreachable } from '../../base/assert.ts'
 import { sum } from '../../base/lists.ts'
-import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset, partitionName, type Timestamp, type Uuid } from '../../base/units.ts'
-import { hasMissingOffsets, mayMissRemovals } from '../../log/compaction/compaction-state.ts'
+import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import type { CompactionState } from '../../protocol/compaction-state.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { type BatchAt, batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { describeOldFormat, oldFormatAt } from '../../protocol/records/old-format.ts'
+import { classifyResponse, type Intact, type Proof, type Response, type Situation } from './continuation.ts'
 import { needsRenewal } from './erasure.ts'
 import type { BackupObject, BackupPartition, Continuation } from './manifest.ts'
 
@@ -26,14 +25,8 @@ export interface Target {
   readonly deletedTopics?: Set<string> | null
 }
 
-export interface Fetched {
+export interface Fetched extends Omit<Response, 'batches' | 'isExhausted'> {
   readonly records: Buffer
-  readonly highWatermark: Offset
-  /** Null from Kafka. */
-  readonly compaction: CompactionState | null
-  readonly leader: { readonly id: NodeId; readonly epoch: Epoch }
-  readonly sentAt: Timestamp
-  readonly receivedAt: Timestamp
 }
 
 /** After `invalid`, the caller restarts the copy. After `changed`, the copy is valid, but the target cannot be reached. */
@@ -47,21 +40,7 @@ export interface Piece {
   readonly continuation: Continuation
 }
 
-/** The copy had every tombstone at `at`, when the log kept them for `retentionMs`. */
-interface Intact {
-  readonly at: Timestamp
-  readonly retentionMs: Millis
-  /** The broker that is read while a first copy is incomplete, or NO_NODE. */
-  readonly fillingFrom: NodeId
-}
-
-/** Half of `delete.retention.ms` is left for clock differences, and for the duration of a cleaning pass. */
-const retentionShare = 0.5
-/** With a shorter `delete.retention.ms`, only the compaction state counts where there is one. */
-const trustedRetentionMsMin: Millis = 60_000
-const refillsMax = 4
 const unverified: Epoch = -2
-const unknownId = -1
 
 /**
  * Holds consecutive batches of one log: in objects, and then in memory. Invariant: no tombstone or marker that applies to a held record is
@@ -92,11 +71,11 @@ export class PartitionCopy {
   private deleteRetentionMs: Millis = 0
   /** The copy relies on the log having kept its tombstones for this time. */
   private assumedRetentionMs: Millis = 0
-  /** Null if the copy is empty, or began in an earlier run. Between two runs, `delete.retention.ms` may have been lowered and raised again. */
+  /** Null if the copy is empty, or began in an earlier run. */
   private intact: Intact | null = null
   private refills = 0
   private bytesPerOffset: number | null = null
-  /** The last offsets of a leader's log, if they have no batch. */
+  /** The last offsets of a leader's log, if they have no batch. A restart keeps it, because an empty copy restarts in every pass. */
   private emptyTail: { readonly from: Offset; readonly to: Offset; readonly leaderEpoch: Epoch } | null = null
 
   constructor(topic: string, topicId: Uuid, partition: number) {
@@ -183,7 +162,7 @@ export class PartitionCopy {
     const { emptyTail: tail, position } = this
     const reached = tail !== null && tail.from <= position && tail.leaderEpoch >= target.leaderEpoch ? tail.to : position
     if (this.needsVerification(target.leaderEpoch) || Math.max(position, reached) < target.endOffset) return false
-    if (this.intact !== null) this.intact = { at: target.listedAt, retentionMs: this.deleteRetentionMs, fillingFrom: NO_NODE }
+    if (this.intact !== null) this.intact = { at: target.listedAt, retentionMs: this.deleteRetentionMs, fillingFrom: null }
     return true
   }
 
@@ -200,68 +179,24 @@ export class PartitionCopy {
 
   /** @throws AdminError if the batches are corrupt or in an old format, or if the copy has restarted too often */
   onFetched(target: Target, fetched: Fetched): FetchOutcome {
-    const { last, position } = this
-    const { leader, compaction } = fetched
     if (this.holdsErasedValues(fetched)) return 'invalid'
-    const all = this.batchesOf(fetched.records)
-    if (last !== null && this.needsVerification(leader.epoch)) return this.verify(last, all, target, fetched)
-    const batches = all.filter(({ header }) => header.lastOffset >= position && (!target.isCut || header.baseOffset < target.endOffset))
-    const [first, final] = [batches[0], batches.at(-1)]
-    if (first === undefined || final === undefined) return all.length > 0 || fetched.highWatermark <= position ? 'changed' : 'empty'
-    if (last !== null && first.header.baseOffset < position) return 'invalid'
-    const { header } = final
-    const records = fetched.records.subarray(first.at, final.at + header.sizeBytes)
-    const hasGaps = hasMissingOffsets(records, position)
-    if (target.isCut) {
-      const isReplaced =
-        header.lastOffset >= target.endOffset || (leader.epoch > target.leaderEpoch && header.leaderEpoch > target.leaderEpoch)
-      // A record after the cut may have replaced a missing one. A mirror also has gaps that its own cleaner has not made.
-      if (isReplaced || (hasGaps && (compaction?.cleanedBelow ?? Infinity) > position)) return 'changed'
-    }
-    if (last !== null && hasGaps && !this.mayContinue(last, fetched)) return 'invalid'
-    for (const {
-      at,
-      header: { sizeBytes, baseOffset },
-    } of batches)
-      if (!batchCrcIsValid(fetched.records, at, sizeBytes)) throw this.corruption(`the batch at offset ${baseOffset} has a wrong CRC`)
-    const compactionId = compaction?.id ?? unknownId
-    const nextOffset = header.lastOffset + 1
-    const replacements = hasGaps
-      ? { endOffset: compaction?.cleanedBelow ?? fetched.highWatermark, leaderEpoch: leader.epoch }
-      : last?.replacements
-    this.last = {
-      nextOffset,
-      leaderEpoch: header.leaderEpoch,
-      crc: header.crc,
-      batchBytes: header.sizeBytes,
-      // Records from two compaction states belong to neither.
-      compactionId: last === null || last.compactionId === compactionId ? compactionId : unknownId,
-      replacements: replacements !== undefined && replacements.endOffset > nextOffset ? replacements : undefined,
-      origin: last === null ? { at: Math.floor(fetched.sentAt), cleanedBelow: compaction?.cleanedBelow ?? 0 } : last.origin,
-    }
-    if (last === null) this.intact = { at: fetched.sentAt, retentionMs: this.deleteRetentionMs, fillingFrom: leader.id }
-    this.verifiedEpoch = leader.epoch
-    this.bytesPerOffset = records.length / (nextOffset - position)
-    if (this.pending.length === 0) this.pendingFrom = first.header.baseOffset
-    // A small view would keep the whole response in memory.
-    this.pending.push(2 * records.length < records.buffer.byteLength ? Buffer.from(records) : records)
-    this.pendingBytes += records.length
-    return 'advanced'
+    return this.apply(this.classify(target, fetched, false), target, fetched)
   }
 
   /** Follows an `empty` outcome, once the caller knows that the log has no batch from the fetch offset to the high watermark. */
   onExhausted(target: Target, fetched: Fetched): FetchOutcome {
-    const { last, position } = this
-    const { leader, compaction, highWatermark } = fetched
-    if (last !== null && this.needsVerification(leader.epoch)) {
-      if ((compaction?.cleanedBelow ?? Infinity) < last.nextOffset) return 'invalid'
-      this.verifiedEpoch = leader.epoch
-      return 'advanced'
-    }
-    if (target.isCut) return 'changed'
-    if (last !== null && !this.mayContinue(last, fetched)) return 'invalid'
-    this.emptyTail = { from: position, to: highWatermark, leaderEpoch: leader.epoch }
-    return highWatermark < target.endOffset ? 'changed' : 'advanced'
+    return this.apply(this.classify(target, fetched, true), target, fetched)
+  }
+
+  /** Changes nothing. */
+  classify(target: Target, fetched: Fetched, isExhausted: boolean): Situation {
+    const { last, position, intact, deleteRetentionMs, refills, isDoubtful } = this
+    const needsVerification = this.needsVerification(fetched.leader.epoch)
+    return classifyResponse({
+      copy: { last, position, needsVerification, intact, deleteRetentionMs, refills, isDoubtful },
+      target,
+      response: { ...fetched, batches: this.batchesOf(fetched.records), isExhausted },
+    })
   }
 
   /** Takes the batches that are in memory. The caller stores them, and sets the piece's object. */
@@ -291,55 +226,63 @@ export class PartitionCopy {
     return needsRenewal({ last, baseOffset: pieces[0]?.baseOffset ?? 0, sizeBytes, isCompacted }, compaction, sentAt)
   }
 
-  /** The broker has compared the leader epochs. That is not enough, because a cluster that was restored from snapshots repeats epochs. */
-  private verify(
-    last: Continuation,
-    batches: readonly BatchAt[],
-    target: Target,
-    { highWatermark, leader, compaction }: Fetched,
-  ): FetchOutcome {
-    if (Math.max(highWatermark, target.endOffset) < last.nextOffset) return 'invalid'
-    // After an unclean election, the log may lack the later value of a key, and still have the one that the copy lacks.
-    // The same broker is no exception, because it may have copied another leader's log meanwhile.
-    const { replacements } = last
-    if (replacements !== undefined) {
-      const isRolledBack = (compaction?.cleanedBelow ?? highWatermark) < replacements.endOffset
-      if (isRolledBack || replacements.leaderEpoch !== leader.epoch) return 'invalid'
+  private apply(situation: Situation, target: Target, fetched: Fetched): FetchOutcome {
+    const { leader, highWatermark } = fetched
+    switch (situation.kind) {
+      case 'new-batches':
+        this.append(situation.batches, situation.last, fetched)
+        this.relyOn(situation.proof)
+        return 'advanced'
+      case 'empty-tail':
+        this.emptyTail = { from: this.position, to: highWatermark, leaderEpoch: leader.epoch }
+        this.relyOn(situation.proof)
+        return highWatermark < target.endOffset ? 'changed' : 'advanced'
+      case 'verified':
+        this.verifiedEpoch = leader.epoch
+        return 'advanced'
+      case 'no-batch':
+        return 'empty'
+      case 'target-out-of-reach':
+        return 'changed'
+      case 'diverged':
+      case 'replacements-at-risk':
+      case 'tombstone-at-risk':
+        return 'invalid'
+      case 'first-copy-overtaken':
+        this.refills += 1
+        return 'invalid'
+      case 'first-copy-too-slow':
+        throw new AdminError(
+          'OFFSET_OUT_OF_RANGE',
+          `Cannot copy ${this.name}: compaction removes tombstones faster than the partition is read. Raise the topic's delete.retention.ms.`,
+        )
+      case 'out-of-order':
+        throw this.corruption(`the batch at offset ${situation.offset} is out of order`)
+      default:
+        return unreachable(situation)
     }
-    const header = batches.find((it) => it.header.lastOffset + 1 >= last.nextOffset)?.header
-    if (header === undefined) return highWatermark < last.nextOffset ? 'changed' : 'empty'
-    const isInPlace = header.lastOffset + 1 === last.nextOffset && header.leaderEpoch === last.leaderEpoch
-    const isRewritten = isInPlace && (header.recordCount <= header.lastOffsetDelta || header.hasDeleteHorizon)
-    const mayBeCleaned = (compaction?.cleanedBelow ?? Infinity) >= last.nextOffset
-    const isCompacted = mayBeCleaned && (isRewritten || header.baseOffset >= last.nextOffset)
-    if (!isCompacted && !(isInPlace && header.crc === last.crc)) return 'invalid'
-    this.verifiedEpoch = leader.epoch
-    return 'advanced'
   }
 
-  /** Whether the missing offsets certainly held no tombstone or marker for a record of the copy. */
-  private mayContinue(last: Continuation, { compaction, leader, receivedAt }: Fetched): boolean {
-    if (this.isDoubtful || (compaction !== null && !mayMissRemovals(compaction, last.compactionId, last.nextOffset))) return true
-    const { intact } = this
-    if (intact === null) return false
-    // The log keeps a tombstone for `delete.retention.ms` after it has removed the older values. Another replica may have done so long ago.
-    const retentionMs = Math.min(intact.retentionMs, this.deleteRetentionMs)
-    const neededMs = (receivedAt - intact.at) / retentionShare
-    const isFilling = intact.fillingFrom !== NO_NODE
-    const isRecent = neededMs >= 0 && neededMs < retentionMs && (!isFilling || intact.fillingFrom === leader.id)
-    // Every first copy is below the latest removal, so a large log that often removes tombstones could not be copied without the time.
-    if (isRecent && (compaction === null || (isFilling && retentionMs >= trustedRetentionMsMin))) {
-      this.assumedRetentionMs = Math.max(this.assumedRetentionMs, neededMs, compaction === null ? 0 : trustedRetentionMsMin)
-      return true
+  private append(batches: readonly BatchAt[], last: Continuation, { records, leader, sentAt }: Fetched): void {
+    for (const { at, header } of batches) {
+      if (!batchCrcIsValid(records, at, header.sizeBytes)) throw this.corruption(`the batch at offset ${header.baseOffset} has a wrong CRC`)
     }
-    if (isFilling) this.refills += 1
-    if (this.refills > refillsMax && compaction !== null)
-      throw new AdminError(
-        'OFFSET_OUT_OF_RANGE',
-        `Cannot copy ${this.name}: compaction removes tombstones faster than the partition is read. Raise the topic's delete.retention.ms.`,
-      )
-    this.isDoubtful = compaction === null && this.refills > 1
-    return this.isDoubtful
+    const [first] = batches
+    assert(first !== undefined, 'a copy advances by at least one batch')
+    const bytes = records.subarray(first.at, first.at + sum(batches, (it) => it.header.sizeBytes))
+    if (this.last === null) this.intact = { at: sentAt, retentionMs: this.deleteRetentionMs, fillingFrom: leader }
+    this.bytesPerOffset = bytes.length / (last.nextOffset - this.position)
+    this.last = last
+    this.verifiedEpoch = leader.epoch
+    if (this.pending.length === 0) this.pendingFrom = first.header.baseOffset
+    // A small view would keep the whole response in memory.
+    this.pending.push(2 * bytes.length < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes)
+    this.pendingBytes += bytes.length
+  }
+
+  private relyOn(proof: Proof): void {
+    if (proof.kind === 'retention') this.assumedRetentionMs = Math.max(this.assumedRetentionMs, proof.retentionMs)
+    if (proof.kind === 'doubtful') this.isDoubtful = true
   }
 
   private batchesOf(records: Buffer): BatchAt[] {

@@ -43,7 +43,7 @@ export const backupMutants = [
     history: 'an earlier run holds the old value, and compaction has removed its tombstone since',
     rule: 'B-4',
     edits: [
-      { file: 'admin/backup/partition-copy.ts', find: '!mayMissRemovals(compaction, last.compactionId, last.nextOffset)', replace: 'true' },
+      { file: 'admin/backup/continuation.ts', find: '!mayMissRemovals(compaction, last.compactionId, last.nextOffset)', replace: 'true' },
     ],
     detectors: [backups({ pauseMsMax: 60_000, earlierRestores: 0 }, ['absence'])],
   },
