@@ -1,10 +1,11 @@
-// Fetches partitions from their leaders, and uploads their batches.
+// Fetches partitions from their leaders, and uploads their batches. fetch-progress.ts decides when to wait and when to give up.
+import { unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { freeMemory } from '../../base/free-memory.ts'
 import { chunked, grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
-import { type Millis, NO_UUID, partitionName } from '../../base/units.ts'
+import { type Millis, NO_UUID, partitionName, type Timestamp } from '../../base/units.ts'
 import { neverCompacted } from '../../log/compaction/compaction-state.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, brokerError, isRetriableError } from '../../network/client/admin-error.ts'
@@ -15,8 +16,9 @@ import { compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
 import { realId } from '../../network/client/stand-in-ids.ts'
+import { classifyFetch, classifyResult, fetchWaitMsMax, type Step } from './fetch-progress.ts'
 import { packed } from './packs.ts'
-import type { FetchOutcome, PartitionCopy, Target } from './partition-copy.ts'
+import type { Fetched, FetchOutcome, PartitionCopy, Target } from './partition-copy.ts'
 import type { BackupRun } from './run.ts'
 import type { UnreadablePartitions } from './unreadable.ts'
 
@@ -39,6 +41,26 @@ export interface CopierOptions {
 /** The jobs of one connection that have yet to end, with the number of fetches since each one last advanced. */
 type OpenJobs = Map<Job, number>
 
+interface Route {
+  readonly job: Job
+  readonly leader: Leader
+}
+
+type PartitionResult = FetchResponse['responses'][number]['partitions'][number]
+
+/** One fetch response, with its partitions by name or by topic id. */
+interface Received extends Pick<Fetched, 'sentAt' | 'receivedAt'> {
+  readonly results: ReadonlyMap<string, PartitionResult>
+  readonly responseBytes: number
+  readonly throttleTimeMs: Millis
+}
+
+type Effect = Step & {
+  readonly job: Job
+  /** The copies of a response start again together, with one request for their log start offsets. */
+  readonly needsRestart?: boolean
+}
+
 // Memory is bounded by `connections` responses, as much again in partial objects, `uploadingBytesMax` and `parkedBytesMax`.
 const connections = 4
 /** The size of a fetch and of an object. With its headers, a response fits a pooled block of 8 MiB. */
@@ -54,14 +76,10 @@ const smallOffsetsMax = 10_000
 const partitionsPerFetchMax = 100
 /** A throttled fetch covers this much time, and unused rate is kept as long. */
 const burstMs: Millis = 500
-/** The wait grows while responses stay empty, because Kafka abandons a remote read at its end. */
-const fetchWait = { minMs: 500, maxMs: 30_000 }
+const fetchWaitMsMin: Millis = 500
 const quietWaitMs: Millis = 2_000
 /** For one partition in one pass, unless its log start offset rises. A batch with a corrupt leader epoch would restart it forever. */
 const restartsMax = 8
-/** After this many fetches without a batch, the last offsets of a local log are known to have none. */
-const emptyFetchesMax = 3
-const quotaWaitMs: Millis = 60_000
 const retryBackoff = { firstMs: 25, maxMs: 1_000 }
 /** Fetch has `lastFetchedEpoch` and tagged fields from this version on, and topic names up to it. */
 const epochsAndNamesVersion = 12
@@ -185,16 +203,16 @@ export class Copier {
   /** Returns the cause if no job has advanced. */
   private async fetchOnce(open: OpenJobs, connection: string, advancedAt: Millis): Promise<AdminError | null> {
     const stalledMs = this.now - advancedAt
-    const { view, client } = this
-    const { clock } = client.ports
-    checkSameCluster(this.options.clusterId, view.clusterId)
+    checkSameCluster(this.options.clusterId, this.view.clusterId)
     for (const job of open.keys()) await this.maybeDropUnroutable(job, open, stalledMs)
-    const routes = [...open.keys()].map((job) => ({ job, leader: view.leaderOf(job.copy) }))
+
+    const routes = [...open.keys()].map((job) => ({ job, leader: this.view.leaderOf(job.copy) }))
     const usable = routes.filter(({ job, leader }) => leader.id >= 0 && leader.epoch >= job.target.leaderEpoch)
     const [first] = usable
-    if (first === undefined)
-      return routes[0] === undefined ? null : readError(routes[0].job, routes[0].leader.errorCode || ErrorCode.LEADER_NOT_AVAILABLE)
+    if (first === undefined) return routes[0] === undefined ? null : leaderError(routes[0])
     const own = usable.filter((it) => it.leader.id === first.leader.id)
+
+    const { clock } = this.client.ports
     const sentAt = clock.wall()
     const response = await this.fetch(first.leader, own, open, connection, stalledMs).catch((error: unknown) => {
       if (isRetriableError(error)) return error
@@ -202,65 +220,118 @@ export class Copier {
     })
     if (response instanceof AdminError) return response
     if (response.errorCode !== ErrorCode.NONE) return readError(first.job, response.errorCode)
-    const receivedAt = clock.wall()
-    const results = new Map(
-      response.responses.flatMap(({ topic, topicId, partitions }) =>
-        partitions.map((it) => [partitionName(topic || topicId, it.partitionIndex), it] as const),
-      ),
-    )
-    const responseBytes = sum(results.values(), (it) => it.records?.length ?? 0)
+    return this.onResponse(first.job, own, receivedOf(response, sentAt, clock.wall()), open, advancedAt)
+  }
+
+  /** An error that concerns the whole fetch names the partition of `first`. */
+  private async onResponse(
+    first: Job,
+    routes: readonly Route[],
+    received: Received,
+    open: OpenJobs,
+    advancedAt: Millis,
+  ): Promise<AdminError | null> {
+    const { results, responseBytes, throttleTimeMs } = received
+    const isThrottled = throttleTimeMs > 0
     this.charge(responseBytes)
-    const isThrottled = response.throttleTimeMs > 0
-    const hadCapacity = responseBytes === 0 && !isThrottled
-    let problem = isThrottled
-      ? readError(first.job, ErrorCode.THROTTLING_QUOTA_EXCEEDED, "this client's consumer_byte_rate is exceeded")
-      : null
-    // The connections share a quota, so one of them can get empty responses for a long time.
-    let hasAdvanced = isThrottled && this.now - this.receivedRecordsAt < quotaWaitMs
-    const invalid: Job[] = []
-    for (const { job, leader } of own) {
-      const { copy, target } = job
-      const result = results.get(partitionName(copy.topicId, copy.partition)) ?? results.get(copy.name)
-      const fetches = (open.get(job) ?? 0) + 1
-      open.set(job, fetches)
-      if (result === undefined) continue
-      if (result.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || result.divergingEpoch.epoch >= 0) {
-        invalid.push(job)
-      } else if (result.errorCode !== ErrorCode.NONE) {
-        problem = readError(job, result.errorCode)
-        if (!isTemporary(problem)) throw problem
-        if (await this.maybeOmit(job, open, problem, this.now - advancedAt)) hasAdvanced = true
-      } else {
-        const records = result.records ?? Buffer.alloc(0)
-        if (copy.pendingBytes + records.length > objectBytesMax) await this.upload([copy])
-        const before = copy.pendingBytes
-        const compaction = compactionStateField.read(result)
-        const fetched = { records, highWatermark: result.highWatermark, compaction, leader, sentAt, receivedAt }
-        let outcome = outcomeOf(() => copy.onFetched(target, fetched))
-        if (outcome === 'empty' && hadCapacity && fetches >= emptyFetchesMax && (await this.readsLocally(copy, leader)))
-          outcome = outcomeOf(() => copy.onExhausted(target, fetched))
-        this.copiedBytes += copy.pendingBytes - before
-        if (outcome instanceof AdminError) await this.maybeOmit(job, open, outcome, Infinity)
-        if (outcome === 'invalid') invalid.push(job)
-        if (outcome === 'changed') await this.giveUp(job, open, 'was compacted or truncated')
-        if (outcome === 'advanced') open.set(job, 0)
-        hasAdvanced ||= outcome !== 'empty'
-      }
-    }
+    const sinceRecordsMs = this.now - this.receivedRecordsAt
+
+    const effects: Effect[] = []
+    for (const route of routes) effects.push(await this.onResult(route, received, open, advancedAt))
     for (const { records } of results.values()) if (records !== null && records.length >= objectBytesMin) this.processed.add(records.buffer)
+    const invalid = effects.filter((it) => it.needsRestart).map((it) => it.job)
     if (invalid.length > 0) await this.restart(invalid, open)
     this.options.onProgress()
     // A broker that enforces a quota reads no further request for this time (KIP-219).
-    if (isThrottled) await client.sleep(response.throttleTimeMs)
-    if (hasAdvanced || invalid.length > 0) return null
-    if (problem !== null) return problem
-    const stall = readError(first.job, ErrorCode.REQUEST_TIMED_OUT, 'the leader returns no records, although its log continues')
-    // A slow remote tier gets the whole wait, but only once in a run.
+    if (isThrottled) await this.client.sleep(throttleTimeMs)
+
     const { waitMsMax, unreadable } = this.options
-    const waitMs = unreadable.hasAwaited(first.job.copy) ? Math.min(waitMsMax, fetchWait.maxMs) : waitMsMax
-    if (this.now - advancedAt < waitMs) return stall
-    for (const { job } of own) await this.maybeOmit(job, open, stall, Infinity)
-    return null
+    const situation = classifyFetch({
+      steps: effects,
+      isThrottled,
+      sinceRecordsMs,
+      stalledMs: this.now - advancedAt,
+      waitMsMax,
+      wasAwaited: unreadable.hasAwaited(first.copy),
+    })
+    switch (situation.kind) {
+      case 'advancing':
+      case 'sharing-quota':
+        return null
+      case 'failing':
+        return situation.cause
+      case 'throttled':
+        return readError(first, ErrorCode.THROTTLING_QUOTA_EXCEEDED, "this client's consumer_byte_rate is exceeded")
+      case 'silent':
+        return silenceError(first)
+      case 'silent-too-long':
+        for (const { job } of routes) await this.maybeOmit(job, open, silenceError(first), Infinity)
+        return null
+      default:
+        return unreachable(situation)
+    }
+  }
+
+  private async onResult({ job, leader }: Route, received: Received, open: OpenJobs, advancedAt: Millis): Promise<Effect> {
+    const { copy } = job
+    const { results, responseBytes, throttleTimeMs, sentAt, receivedAt } = received
+    const fetches = (open.get(job) ?? 0) + 1
+    open.set(job, fetches)
+    const result = results.get(partitionName(copy.topicId, copy.partition)) ?? results.get(copy.name)
+    if (result === undefined) return { job, kind: 'silent' }
+
+    const { errorCode, highWatermark } = result
+    const hasDivergingEpoch = result.divergingEpoch.epoch >= 0
+    const situation = classifyResult({ errorCode, hasDivergingEpoch, fetches, responseBytes, isThrottled: throttleTimeMs > 0 })
+    switch (situation) {
+      case 'position-invalid':
+        return { job, kind: 'advanced', needsRestart: true }
+      case 'error': {
+        const cause = readError(job, errorCode)
+        if (!isTemporary(cause)) throw cause
+        const isOmitted = await this.maybeOmit(job, open, cause, this.now - advancedAt)
+        return isOmitted ? { job, kind: 'advanced' } : { job, kind: 'failed', cause }
+      }
+      case 'readable':
+      case 'exhausted-if-local': {
+        const records = result.records ?? Buffer.alloc(0)
+        const fetched = { records, highWatermark, compaction: compactionStateField.read(result), leader, sentAt, receivedAt }
+        return this.onOutcome(job, open, await this.offer(job, fetched, situation === 'exhausted-if-local'))
+      }
+      default:
+        return unreachable(situation)
+    }
+  }
+
+  /** Passes a partition's result to its copy. */
+  private async offer({ copy, target }: Job, fetched: Fetched, isExhaustedIfLocal: boolean): Promise<FetchOutcome | AdminError> {
+    if (copy.pendingBytes + fetched.records.length > objectBytesMax) await this.upload([copy])
+    const before = copy.pendingBytes
+    const outcome = outcomeOf(() => copy.onFetched(target, fetched))
+    this.copiedBytes += copy.pendingBytes - before
+    if (outcome !== 'empty' || !isExhaustedIfLocal) return outcome
+    return (await this.readsLocally(copy, fetched.leader)) ? outcomeOf(() => copy.onExhausted(target, fetched)) : outcome
+  }
+
+  private async onOutcome(job: Job, open: OpenJobs, outcome: FetchOutcome | AdminError): Promise<Effect> {
+    if (outcome instanceof AdminError) {
+      await this.maybeOmit(job, open, outcome, Infinity)
+      return { job, kind: 'advanced' }
+    }
+    switch (outcome) {
+      case 'advanced':
+        open.set(job, 0)
+        return { job, kind: 'advanced' }
+      case 'invalid':
+        return { job, kind: 'advanced', needsRestart: true }
+      case 'changed':
+        await this.giveUp(job, open, 'was compacted or truncated')
+        return { job, kind: 'advanced' }
+      case 'empty':
+        return { job, kind: 'silent' }
+      default:
+        return unreachable(outcome)
+    }
   }
 
   /** Ends the job of a partition that is deleted, or has been offline for too long. */
@@ -282,17 +353,11 @@ export class Copier {
     return true
   }
 
-  private fetch(
-    { id }: Leader,
-    routes: readonly { readonly job: Job; readonly leader: Leader }[],
-    open: OpenJobs,
-    connection: string,
-    stalledMs: Millis,
-  ): Promise<FetchResponse> {
+  private fetch({ id }: Leader, routes: readonly Route[], open: OpenJobs, connection: string, stalledMs: Millis): Promise<FetchResponse> {
     // A response that timed out may have been too large for the network.
     const sizeBytes = stalledMs < this.client.options.timeoutMs ? objectBytesMax : objectBytesMax / 32
     const maxBytes = Math.ceil(Math.min(sizeBytes, this.pacer.burstBytes / connections))
-    const waitMs = Math.ceil(Math.min(fetchWait.maxMs, Math.max(fetchWait.minMs, stalledMs)))
+    const waitMs = Math.ceil(Math.min(fetchWaitMsMax, Math.max(fetchWaitMsMin, stalledMs)))
     const body = (version: number) => ({
       maxWaitMs: waitMs,
       minBytes: 1,
@@ -317,7 +382,7 @@ export class Copier {
   }
 
   /** An empty response to a remote read may only mean that the store is slow. */
-  private async readsLocally(copy: PartitionCopy, leader: Leader): Promise<boolean> {
+  private async readsLocally(copy: PartitionCopy, leader: Fetched['leader']): Promise<boolean> {
     const position = { topic: copy.topic, partition: copy.partition, offset: copy.nextFetch(leader.epoch, 0, true).fetchOffset }
     if ((await this.patiently(() => possiblyRemote(this.client, [position]))).size > 0) return false
     // Each replica has its own local log start offset.
@@ -405,6 +470,15 @@ export class Copier {
   }
 }
 
+function receivedOf({ responses, throttleTimeMs }: FetchResponse, sentAt: Timestamp, receivedAt: Timestamp): Received {
+  const results = new Map(
+    responses.flatMap(({ topic, topicId, partitions }) =>
+      partitions.map((it) => [partitionName(topic || topicId, it.partitionIndex), it] as const),
+    ),
+  )
+  return { results, responseBytes: sum(results.values(), (it) => it.records?.length ?? 0), throttleTimeMs, sentAt, receivedAt }
+}
+
 /** An error of a copy concerns only its partition, and waiting does not help. */
 function outcomeOf(step: () => FetchOutcome): FetchOutcome | AdminError {
   try {
@@ -422,6 +496,14 @@ function isTemporary(error: AdminError): boolean {
 
 function readError({ copy }: Job, code: number, detail = unavailability(code)): AdminError {
   return brokerError(code, `read ${copy.name} at offset ${copy.position}`, detail)
+}
+
+function leaderError({ job, leader }: Route): AdminError {
+  return readError(job, leader.errorCode || ErrorCode.LEADER_NOT_AVAILABLE)
+}
+
+function silenceError(job: Job): AdminError {
+  return readError(job, ErrorCode.REQUEST_TIMED_OUT, 'the leader returns no records, although its log continues')
 }
 
 /** `current` is null until a broker has responded. */
