@@ -44,6 +44,7 @@ export const testsByFile = {
   // What a backup copies, and with which key
   'src/admin/backup/continuation.ts': ['src/admin/backup/partition-copy.test.ts', 'src/admin/backup/continuation.test.ts'],
   'src/admin/backup/fetch-progress.ts': ['src/admin/backup/fetch-progress.test.ts'],
+  'src/admin/backup/key-choice.ts': ['src/admin/backup/key-choice.test.ts'],
 
   // Which backups are kept or restored
 

@@ -1,18 +1,25 @@
-// Checks a passphrase against the backups of a location, and chooses the keys of a run.
+// Checks a passphrase against the backups of a location, and opens or creates the keys that key-choice.ts chooses.
+import { assert, unreachable } from '../../base/assert.ts'
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { decrypt } from '../../network/security/passphrase-encryption.ts'
 import { lengthAtByte, MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
 import { abbreviated } from '../abbreviated.ts'
+import {
+  candidatesMax,
+  chooseKey,
+  chooseStorage,
+  type Header,
+  type KeyFacts,
+  previousCandidates,
+  successorCandidates,
+} from './key-choice.ts'
 import { runOfObject } from './keys.ts'
 import type { BackupSummary, Manifest } from './manifest.ts'
 import { RecordCipher } from './record-cipher.ts'
 import { type BackupDeps, isMissing, isUnreadable, Repository } from './repository.ts'
 import { isWorse, readBackups, type Series, seriesOf } from './series.ts'
 import { readSummaries } from './summaries.ts'
-
-/** A header does not show whether a backup has users, so this limits the manifests that are read to find some. */
-const candidatesMax = 3
 
 export interface PassphraseOptions {
   /** Encrypts the users' credentials, which are left out without it. */
@@ -32,56 +39,116 @@ export interface RunKeys extends Pick<Manifest, 'isPlainByChoice'> {
   readonly usersSalt?: string | undefined
 }
 
-/** A series keeps its key. Any other takes the location's key, which is that of the newest encrypted backup or checkpoint. */
+/** @throws AdminError if the passphrase is missing or wrong */
 export async function chooseKeys(
   repository: Repository,
   options: PassphraseOptions & Series,
   backups: readonly BackupSummary[],
   checkpoints: readonly BackupSummary[],
 ): Promise<RunKeys> {
-  const { passphrase, oldPassphrase, onWarning } = options
-  const isOwn = (it: BackupSummary): boolean => seriesOf(it) === seriesOf(options)
-  const own = backups.filter(isOwn)
-  const files = [...backups, ...checkpoints.map((it) => ({ ...it, kind: 'checkpoint' as const }))]
-  const encrypted = files.filter(hasKey).sort((a, b) => (a.id < b.id ? -1 : 1))
-  const lastId = encrypted.at(-1)?.id
-  const isExempt = own.at(-1)?.isPlainByChoice === true
-  // The exemption is not authenticated, so a run that can encrypt ignores it.
-  const encrypts = options.encrypts ?? (lastId !== undefined && (Boolean(passphrase) || !isExempt))
-  const isPlainByChoice = !encrypts && (lastId !== undefined || isExempt)
-  if (isPlainByChoice) onWarning?.('This series stores readable records, because a run had --no-encrypt. Pass --encrypt to end that.')
-  if (!passphrase) {
-    if (!encrypts) return { cipher: null, isPlainByChoice }
-    if (options.encrypts) throw refusal('--encrypt needs a passphrase. Pass --passphrase-file.')
-    throw refusal(`The location is encrypted (backup ${lastId}). Pass --passphrase-file, or pass --no-encrypt to store readable records.`)
+  const { passphrase = '', encrypts, onWarning } = options
+  const series = seriesOf(options)
+  const headerOf = (it: BackupSummary, kind: Header['kind']): Header => ({ ...it, kind, isOwn: seriesOf(it) === series })
+  const headers = [...backups.map((it) => headerOf(it, 'manifest')), ...checkpoints.map((it) => headerOf(it, 'checkpoint'))]
+  const storage = chooseStorage({ headers, encrypts, hasPassphrase: passphrase !== '' })
+  switch (storage.kind) {
+    case 'plain-location':
+      return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: false }
+    case 'plain-by-choice':
+      onWarning?.('This series stores readable records, because a run had --no-encrypt. Pass --encrypt to end that.')
+      return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: true }
+    case 'encrypted':
+      return encryptingKeys(repository, headers, passphrase, options)
+    case 'newly-encrypted':
+      onWarning?.(
+        `The location is encrypted (backup ${storage.encryptedId}), so this series now needs its key. To keep it plain, pass --no-encrypt.`,
+      )
+      return encryptingKeys(repository, headers, passphrase, options)
+    case 'flag-needs-passphrase':
+      throw refusal('--encrypt needs a passphrase. Pass --passphrase-file.')
+    case 'location-needs-passphrase':
+      throw refusal(
+        `The location is encrypted (backup ${storage.encryptedId}). Pass --passphrase-file, or pass --no-encrypt to store readable records.`,
+      )
+    default:
+      return unreachable(storage)
   }
-  const keyed = encrypts ? [...encrypted.filter((it) => !own.includes(it)), ...own.filter(hasKey)] : []
-  const previous = await newestWithSecrets(repository, keyed.length > 0 ? keyed : own.slice(-candidatesMax), onWarning)
-  if (encrypts && options.encrypts === undefined && own.slice(-1).some((it) => !hasKey(it)))
-    onWarning?.(`The location is encrypted (backup ${lastId}), so this series now needs its key. To keep it plain, pass --no-encrypt.`)
-  const isOpen = previous === null || opens(passphrase, previous)
-  if (!isOpen && options.isNewPassphrase !== true)
-    throw refusal(
-      `The passphrase does not open the previous backup, ${previous.id}. Check the passphrase file. ` +
-        'To change the passphrase, pass --new-passphrase once, and keep the old one for the earlier backups.',
-    )
-  const usersSalt = isOpen ? previous?.settings.users?.salt : undefined
-  if (!encrypts) return { cipher: null, usersSalt, isPlainByChoice }
+}
+
+/** The passphrase, if there is one, encrypts only the users. */
+async function plainKeys(
+  repository: Repository,
+  headers: readonly Header[],
+  passphrase: string,
+  { isNewPassphrase, onWarning }: PassphraseOptions,
+): Promise<RunKeys> {
+  if (passphrase === '') return { cipher: null }
+  const manifest = await newestWithSecrets(repository, previousCandidates(headers, false), onWarning)
+  if (manifest === null) return { cipher: null }
+  if (opens(passphrase, manifest)) return { cipher: null, usersSalt: manifest.settings.users?.salt }
+  if (isNewPassphrase !== true) throw wrongPassphrase(manifest)
+  return { cipher: null }
+}
+
+async function encryptingKeys(
+  repository: Repository,
+  headers: readonly Header[],
+  passphrase: string,
+  { oldPassphrase, isNewPassphrase = false, onWarning }: PassphraseOptions,
+): Promise<RunKeys> {
   const { entropy } = repository.deps.ports
-  if (previous?.encryption === undefined) return { cipher: RecordCipher.create(passphrase, entropy), usersSalt }
-  if (isOpen || oldPassphrase !== undefined) {
-    const cipher = RecordCipher.open(isOpen ? passphrase : oldPassphrase, previous.encryption)
-    if (cipher === null) throw refusal(`The old passphrase does not open backup ${previous.id}. Check --old-passphrase-file.`)
-    if (!previous.encryption.hasMac) onWarning?.(`${unauthenticatedText([previous.id])} This run continues that series.`)
-    if (isOpen) return { cipher, usersSalt }
-    onWarning?.('The key stays the same, so this revokes nothing: the old passphrase and an earlier backup also decrypt later records.')
-    return { cipher: cipher.wrappedWith(passphrase, entropy) }
+  const manifest = await newestWithSecrets(repository, previousCandidates(headers, true), onWarning)
+  if (manifest === null) return { cipher: RecordCipher.create(passphrase, entropy) }
+  const opensWith = openerOf(manifest, passphrase, oldPassphrase)
+  const usersSalt = opensWith === 'passphrase' ? manifest.settings.users?.salt : undefined
+  const hasOldPassphrase = oldPassphrase !== undefined
+  const choice = chooseKey({ previousHasKey: manifest.encryption !== undefined, opensWith, isNewPassphrase, hasOldPassphrase })
+  switch (choice) {
+    case 'first-key':
+      return { cipher: RecordCipher.create(passphrase, entropy), usersSalt }
+    case 'same-key':
+      return { cipher: continuedKey(manifest, passphrase, onWarning), usersSalt }
+    case 'rewrapped-key': {
+      const cipher = continuedKey(manifest, oldPassphrase, onWarning)
+      onWarning?.('The key stays the same, so this revokes nothing: the old passphrase and an earlier backup also decrypt later records.')
+      return { cipher: cipher.wrappedWith(passphrase, entropy) }
+    }
+    case 'replaced-key': {
+      onWarning?.('The series gets a new key, so its records are copied again. Keep the old passphrase for the earlier backups.')
+      const candidates = successorCandidates(headers, { id: manifest.id, keyId: manifest.encryption?.salt })
+      const successor = await newestWithSecrets(repository, candidates)
+      return { cipher: RecordCipher.open(passphrase, successor?.encryption) ?? RecordCipher.create(passphrase, entropy) }
+    }
+    case 'wrong-passphrase':
+      throw wrongPassphrase(manifest)
+    case 'wrong-old-passphrase':
+      throw refusal(`The old passphrase does not open backup ${manifest.id}. Check --old-passphrase-file.`)
+    default:
+      return unreachable(choice)
   }
-  onWarning?.('The series gets a new key, so its records are copied again. Keep the old passphrase for the earlier backups.')
-  // An interrupted run or another series may have created the new key already.
-  const others = encrypted.filter((it) => it.id > previous.id && it.keyId !== previous.encryption?.salt)
-  const later = await newestWithSecrets(repository, others.some(isOwn) ? others.filter(isOwn) : others)
-  return { cipher: RecordCipher.open(passphrase, later?.encryption) ?? RecordCipher.create(passphrase, entropy) }
+}
+
+function openerOf(manifest: Manifest, passphrase: string, oldPassphrase: string | undefined): KeyFacts['opensWith'] {
+  if (opens(passphrase, manifest)) return 'passphrase'
+  return RecordCipher.open(oldPassphrase, manifest.encryption) === null ? 'neither' : 'old-passphrase'
+}
+
+function continuedKey(
+  { id, encryption }: Manifest,
+  passphrase: string | undefined,
+  onWarning: PassphraseOptions['onWarning'],
+): RecordCipher {
+  const cipher = RecordCipher.open(passphrase, encryption)
+  assert(cipher !== null, 'a run continues only a key that it can open')
+  if (!encryption?.hasMac) onWarning?.(`${unauthenticatedText([id])} This run continues that series.`)
+  return cipher
+}
+
+function wrongPassphrase({ id }: Manifest): AdminError {
+  return refusal(
+    `The passphrase does not open the previous backup, ${id}. Check the passphrase file. ` +
+      'To change the passphrase, pass --new-passphrase once, and keep the old one for the earlier backups.',
+  )
 }
 
 /** Null for plain records. Throws if the passphrase is missing or wrong. */
@@ -160,7 +227,7 @@ function opens(passphrase: string, { encryption, settings: { users } }: Manifest
 
 async function newestWithSecrets(
   repository: Repository,
-  files: readonly { readonly id: string; readonly kind?: 'checkpoint' }[],
+  files: readonly { readonly id: string; readonly kind?: Header['kind'] }[],
   onWarning?: PassphraseOptions['onWarning'],
 ): Promise<Manifest | null> {
   for (const { id, kind } of files.toReversed()) {
