@@ -183,7 +183,7 @@ const mixes: readonly (readonly Fault[])[] = [
   harmless,
   compaction,
   ['produce', 'produce', 'expire'],
-  ['produce', 'produce', 'produce', 'produce', 'expire-follower', 'elect'],
+  ['produce', 'produce', 'produce', 'produce', 'expire-follower', 'elect', 'replace-disk'],
   ['produce', 'produce', 'expire', 'retention'],
   [...compaction, ...harmless, 'unclean-election'],
 ]

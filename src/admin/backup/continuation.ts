@@ -234,13 +234,18 @@ function proofByTime(intact: Intact, deleteRetentionMs: Millis, { compaction, le
   // A clock that was set back proves nothing.
   if (neededMs < 0 || neededMs >= retentionMs) return null
   // A first copy lacks old tombstones too, which another replica may have removed long ago.
-  if (fillingFrom !== null && fillingFrom.id !== leader.id) return null
+  if (fillingFrom !== null && !isSameLog(fillingFrom, leader)) return null
   if (compaction === null) return { kind: 'retention', retentionMs: neededMs }
 
   // The compaction state has reported a removal, and is more reliable than the time. Only a first copy overrules it: that copy is always
   // below the latest removal, so a large log that often removes tombstones could never be copied.
   if (fillingFrom === null || retentionMs < trustedRetentionMsMin) return null
   return { kind: 'retention', retentionMs: Math.max(neededMs, trustedRetentionMsMin) }
+}
+
+/** A broker that is elected again may have copied another replica's log meanwhile. */
+function isSameLog(a: SourceLeader, b: SourceLeader): boolean {
+  return a.id === b.id && a.epoch === b.epoch
 }
 
 function continuationAfter({ copy: { last }, response }: ContinuationFacts, final: BatchHeader, hasGap: boolean): Continuation {

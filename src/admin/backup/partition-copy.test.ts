@@ -60,6 +60,13 @@ test('the time proves nothing about a first copy that continues on another repli
   assert.deepEqual([begun().onFetched(target, other), begun({ isIntact: true }).onFetched(target, other)], ['invalid', 'advanced'])
 })
 
+test('the time proves nothing about a first copy after an election, even of the same broker', () => {
+  const copy = begun()
+  const leader = { id: 1, epoch: 3 }
+  assert.equal(copy.onFetched(target, response(batchAt(0), { leader })), 'advanced')
+  assert.equal(copy.onFetched(target, response(batchAt(5), { leader })), 'invalid')
+})
+
 test('a copy that relied on delete.retention.ms starts again when the setting is lowered', () => {
   const copy = begun()
   copy.onFetched(target, response(batchAt(5), { receivedAt: hour }))
