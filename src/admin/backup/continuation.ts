@@ -38,9 +38,10 @@ export interface SourceLeader {
   readonly epoch: Epoch
 }
 
-/** At the time `at`, the log had removed no tombstone that the copy needs, and kept tombstones for `retentionMs`. */
+/** At the time `at`, the log had removed no tombstone that the copy needs. */
 export interface Intact {
   readonly at: Timestamp
+  /** The lowest `delete.retention.ms` that the run has seen since. */
   readonly retentionMs: Millis
   /** The leader at which a first copy began. Null once the copy has reached the end of the log, which it had at `at`. */
   readonly fillingFrom: SourceLeader | null
@@ -55,8 +56,6 @@ export interface CopyState {
   readonly needsVerification: boolean
   /** Null if the copy began in an earlier run. Between two runs, `delete.retention.ms` may have been lowered and raised again. */
   readonly intact: Intact | null
-  /** The topic's present `delete.retention.ms`. */
-  readonly deleteRetentionMs: Millis
   /** How often this run has met `first-copy-overtaken`. */
   readonly refills: number
   readonly isDoubtful: boolean
@@ -217,7 +216,7 @@ function passGap({ copy, response }: ContinuationFacts): { readonly proof: Proof
   if (compaction !== null && !mayMissRemovals(compaction, last.compactionId, last.nextOffset)) return { proof: { kind: 'no-removal' } }
   if (intact === null) return { kind: 'tombstone-at-risk' }
 
-  const proof = proofByTime(intact, copy.deleteRetentionMs, response)
+  const proof = proofByTime(intact, response)
   if (proof !== null) return { proof }
   if (intact.fillingFrom === null) return { kind: 'tombstone-at-risk' }
 
@@ -227,10 +226,8 @@ function passGap({ copy, response }: ContinuationFacts): { readonly proof: Proof
 }
 
 /** A log keeps a tombstone for `delete.retention.ms` after it has removed the older values of the key. */
-function proofByTime(intact: Intact, deleteRetentionMs: Millis, { compaction, leader, receivedAt }: Response): Proof | null {
-  const { fillingFrom } = intact
-  const retentionMs = Math.min(intact.retentionMs, deleteRetentionMs)
-  const neededMs = (receivedAt - intact.at) / retentionShare
+function proofByTime({ at, retentionMs, fillingFrom }: Intact, { compaction, leader, receivedAt }: Response): Proof | null {
+  const neededMs = (receivedAt - at) / retentionShare
   // A clock that was set back proves nothing.
   if (neededMs < 0 || neededMs >= retentionMs) return null
   // A first copy lacks old tombstones too, which another replica may have removed long ago.

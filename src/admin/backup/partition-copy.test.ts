@@ -76,6 +76,13 @@ test('a copy that relied on delete.retention.ms starts again when the setting is
   assert.equal(copy.position, 0)
 })
 
+test('the lowest delete.retention.ms that a run has seen counts, even after the setting is raised again', () => {
+  const copy = begun({ isIntact: true })
+  copy.setDeleteRetention(hour)
+  copy.setDeleteRetention(24 * hour)
+  assert.equal(copy.onFetched(target, response(batchAt(5), { receivedAt: 2 * hour })), 'invalid')
+})
+
 test('with a compaction state, only a first copy may pass a removal that happened after it began', () => {
   const outcome = (options: Parameters<typeof begun>[0], id: number) =>
     begun({ ...options, compaction: stateOf(7, 50) }).onFetched(target, response(batchAt(5), { compaction: stateOf(id, 50) }))

@@ -140,6 +140,7 @@ export class PartitionCopy {
 
   setDeleteRetention(deleteRetentionMs: Millis): void {
     this.deleteRetentionMs = deleteRetentionMs
+    if (this.intact !== null) this.intact = { ...this.intact, retentionMs: Math.min(this.intact.retentionMs, deleteRetentionMs) }
     if (deleteRetentionMs < this.assumedRetentionMs) this.restart(this.logStartOffset)
   }
 
@@ -190,10 +191,10 @@ export class PartitionCopy {
 
   /** Changes nothing. */
   classify(target: Target, fetched: Fetched, isExhausted: boolean): Situation {
-    const { last, position, intact, deleteRetentionMs, refills, isDoubtful } = this
+    const { last, position, intact, refills, isDoubtful } = this
     const needsVerification = this.needsVerification(fetched.leader.epoch)
     return classifyResponse({
-      copy: { last, position, needsVerification, intact, deleteRetentionMs, refills, isDoubtful },
+      copy: { last, position, needsVerification, intact, refills, isDoubtful },
       target,
       response: { ...fetched, batches: this.batchesOf(fetched.records), isExhausted },
     })
