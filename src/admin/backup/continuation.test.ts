@@ -30,6 +30,8 @@ interface Batch {
   readonly baseOffset: number
   readonly nextOffset: number
   readonly epoch: number
+  /** Unique, so that two batches have different CRCs. */
+  readonly timestamp: number
   readonly records: readonly (Entry & { readonly offset: number })[]
   /** The time at which the cleaner first kept a tombstone of the batch. */
   readonly stampedAt?: number
@@ -54,7 +56,7 @@ function encode(batch: Batch): Buffer {
   const known = encoded.get(batch)
   if (known !== undefined) return known
   const records = batch.records.map(({ key, value }) => ({ key: Buffer.from(key), value: value === null ? null : Buffer.from(value) }))
-  const bytes = buildBatch({ timestamp: batch.records[0]?.offset ?? 0 }, records)
+  const bytes = buildBatch({ timestamp: batch.timestamp }, records)
   bytes.writeInt32BE(batch.nextOffset - 1 - batch.baseOffset, lastOffsetDeltaAtByte)
   if (batch.stampedAt !== undefined) bytes.writeInt16BE(deleteHorizonBit, attributesAtByte)
   stampCrc(bytes, 0, bytes.length)
@@ -99,7 +101,7 @@ class Partition {
       key: `${(baseOffset >> 3) + random.below(3)}`,
       value: random.chance(0.35) ? null : `${++this.serial}`,
     }))
-    const batch = { baseOffset, nextOffset: baseOffset + records.length, epoch, records }
+    const batch = { baseOffset, nextOffset: baseOffset + records.length, epoch, timestamp: ++this.serial, records }
     const appended = (it: Replica): Replica => ({ ...it, batches: [...it.batches, batch] })
     this.snapshots.push(this.disks)
     this.disks = { ...this.disks, committed: [...committed, batch], replicas: [appended(replicas[0]), appended(replicas[1])] }
@@ -227,6 +229,8 @@ class Backups {
 
   /** Continues from a backup or a checkpoint. */
   startRun(): void {
+    // Within the promise, the earlier run has seen the setting's last value.
+    this.copy.setDeleteRetention(this.partition.retentionMs)
     const stored = { ...this.copy.stored, abortedMarkers: [] }
     this.copy = new PartitionCopy('t', 'id', 0)
     this.copy.adopt(stored)
@@ -324,8 +328,8 @@ function runHistory(seed: number, seen: Set<string>): void {
   const restoredAt = faults === compaction ? random.below(5) : -1
   for (let run = 0; run < 3; run += 1) {
     backups.faults = faults
-    backups.disturb(random.below(20))
     backups.startRun()
+    backups.disturb(random.below(20))
     if (run === restoredAt) {
       // Within the promise, the log neither compacts nor, on Kafka, grows past skipped values before the run has seen it.
       partition.rollBack(false)
@@ -362,7 +366,7 @@ test('no response breaks an assertion, or puts the batches of a copy out of orde
   const someBatch = (): Buffer => {
     const baseOffset = random.below(9)
     const records = Array.from({ length: random.between(1, 2) }, () => ({ offset: 0, key: 'a', value: 'v' }))
-    return encode({ baseOffset, nextOffset: baseOffset + random.between(1, 2), epoch: small(), records })
+    return encode({ baseOffset, nextOffset: baseOffset + random.between(1, 2), epoch: small(), timestamp: 0, records })
   }
   const seen = new Set<string>()
   for (let count = 0; count < 1_000; count += 1) {

@@ -8,7 +8,10 @@
 // - Kafka does not report what compaction has removed. A first copy from Kafka that twice takes too long goes on, marked as doubtful.
 // - A cluster that is restored from snapshots repeats its leader epochs. If it then compacts or grows back past the evidence before the next
 //   run, the restore goes unnoticed.
-// - An unclean election in the seconds after a cut may bring back older records at the cut's last offsets. The copy then has those.
+// - A run reads `delete.retention.ms` before each pass. If the setting is lowered and the run never sees that, for example because it is
+//   interrupted first, its copy may miss a tombstone.
+// - An unclean election can go unnoticed if it changes only the last offsets before a cut: when it follows the cut and brings back an
+//   older leader's records, or when it replaces just the last record, with a tombstone that has since expired.
 //
 // A copy can go wrong in three ways, and each has its rule:
 // 1. The log has lost batches that the copy holds. So each run and each leader epoch begins with `verify`.
@@ -134,15 +137,19 @@ function verify(last: Continuation, { target, response }: ContinuationFacts): Si
   if (Math.max(highWatermark, target.endOffset) < last.nextOffset) return { kind: 'diverged' }
   if (mayHaveLost(last.replacements, response)) return { kind: 'replacements-at-risk' }
 
-  const mayBeCleaned = cleanedBelowAtMost(response) >= last.nextOffset
   const found = batches.find((it) => it.header.lastOffset >= last.nextOffset - 1)?.header
   if (found === undefined) {
     if (highWatermark < last.nextOffset) return { kind: 'target-out-of-reach' }
     if (!isExhausted) return { kind: 'no-batch' }
-    return { kind: mayBeCleaned ? 'verified' : 'diverged' }
+  } else if (isInPlaceOf(last, found) && found.crc === last.crc) {
+    return { kind: 'verified' }
   }
-  if (isInPlaceOf(last, found) && found.crc === last.crc) return { kind: 'verified' }
-  return { kind: mayBeCleaned && looksCompacted(last, found) ? 'verified' : 'diverged' }
+
+  // The batch is gone or has changed.
+  if (cleanedBelowAtMost(response) < last.nextOffset || !looksCompacted(last, found)) return { kind: 'diverged' }
+  // The cleaner may also have removed another leader's record at that offset. The broker reports that with the next fetch, because it
+  // compares the epochs only below the fetch offset. A cut may need no next fetch.
+  return { kind: target.isCut ? 'target-out-of-reach' : 'verified' }
 }
 
 function mayHaveLost(replacements: Replacements | undefined, { leader, compaction, highWatermark }: Response): boolean {
@@ -158,8 +165,8 @@ function isInPlaceOf(last: Continuation, found: BatchHeader): boolean {
 }
 
 /** The cleaner removes a batch, removes some of its records, or stamps it with the time at which its tombstones expire. */
-function looksCompacted(last: Continuation, found: BatchHeader): boolean {
-  if (found.baseOffset >= last.nextOffset) return true
+function looksCompacted(last: Continuation, found: BatchHeader | undefined): boolean {
+  if (found === undefined || found.baseOffset >= last.nextOffset) return true
   if (!isInPlaceOf(last, found)) return false
   return lacksRecords(found) || found.hasDeleteHorizon
 }

@@ -116,6 +116,12 @@ test('the remainder of a cut has no compacted offset and no batch of a later lea
   assert.equal(copy.position, 2)
 })
 
+test('a last batch that compaction has removed voids a cut, because an unclean election may have replaced it first', () => {
+  const afterElection = response(batchAt(1, 2), { leader: { id: 2, epoch: 2 } })
+  assert.equal(begun().onFetched({ ...cut, endOffset: 1, leaderEpoch: 2 }, afterElection), 'changed')
+  assert.equal(begun().onFetched(target, afterElection), 'advanced')
+})
+
 test('last offsets without a batch are passed under the rules for a gap, and only under that leader epoch', () => {
   const none = response(Buffer.alloc(0))
   assert.equal(begun({ retentionMs: 0, isIntact: true }).onExhausted(target, none), 'invalid')
