@@ -245,14 +245,12 @@ export class Copier {
     // A broker that enforces a quota reads no further request for this time (KIP-219).
     if (isThrottled) await this.client.sleep(throttleTimeMs)
 
-    const { waitMsMax, unreadable } = this.options
     const situation = classifyFetch({
       steps: effects,
       isThrottled,
       sinceRecordsMs,
       stalledMs: this.now - advancedAt,
-      waitMsMax,
-      wasAwaited: unreadable.hasAwaited(first.copy),
+      waitMsMax: this.options.waitMsMax,
     })
     switch (situation.kind) {
       case 'advancing':
@@ -278,7 +276,7 @@ export class Copier {
     const fetches = (open.get(job) ?? 0) + 1
     open.set(job, fetches)
     const result = results.get(partitionName(copy.topicId, copy.partition)) ?? results.get(copy.name)
-    if (result === undefined) return { job, kind: 'silent' }
+    if (result === undefined) return this.silent(job)
 
     const { errorCode, highWatermark } = result
     const hasDivergingEpoch = result.divergingEpoch.epoch >= 0
@@ -328,10 +326,14 @@ export class Copier {
         await this.giveUp(job, open, 'was compacted or truncated')
         return { job, kind: 'advanced' }
       case 'empty':
-        return { job, kind: 'silent' }
+        return this.silent(job)
       default:
         return unreachable(outcome)
     }
+  }
+
+  private silent(job: Job): Effect {
+    return { job, kind: 'silent', wasAwaited: this.options.unreadable.hasAwaited(job.copy) }
   }
 
   /** Ends the job of a partition that is deleted, or has been offline for too long. */

@@ -34,14 +34,13 @@ interface Ending {
 }
 
 function sceneOf(random: Prng): Scene {
-  const wasAwaited = random.chance(0.3)
   const partitions = Array.from({ length: random.between(1, 5) }, (): Truth => {
     return {
       content: random.pick(['batch', 'batch', 'batch', 'empty-tail', 'out-of-range', 'diverged'] as const),
       remoteUntil: random.pick(durations),
       failsUntil: random.chance(0.3) ? random.pick(durations) : 0,
       emptyFetches: random.pick([0, 0, 2]),
-      wasAwaited,
+      wasAwaited: random.chance(0.3),
     }
   })
   return { partitions, throttledUntil: random.pick([...durations, 900 * second]), othersReadUntil: random.pick([0, 900 * second]) }
@@ -81,11 +80,10 @@ function read({ partitions, throttledUntil, othersReadUntil }: Scene, seen: Set<
       if (result === 'error') return { kind: 'failed', cause: new AdminError('NOT_LEADER_OR_FOLLOWER', 'No leader.') }
       if (truth === served) return end(truth, 'copied')
       if (result === 'exhausted-if-local' && now >= truth.remoteUntil) return end(truth, 'exhausted')
-      return { kind: 'silent' }
+      return { kind: 'silent', wasAwaited: truth.wasAwaited }
     })
     const stalledMs = now - advancedAt
-    const wasAwaited = open[0]?.wasAwaited === true
-    const { kind } = classifyFetch({ steps, isThrottled, sinceRecordsMs: now - receivedAt, stalledMs, waitMsMax, wasAwaited })
+    const { kind } = classifyFetch({ steps, isThrottled, sinceRecordsMs: now - receivedAt, stalledMs, waitMsMax })
     seen.add(kind)
     if (kind === 'advancing' || kind === 'sharing-quota') advancedAt = now
     else if (kind === 'silent-too-long') for (const truth of open) end(truth, 'omitted')
@@ -135,6 +133,11 @@ test('a silent remote tier gets the whole wait once, and then the wait of one fe
   assert.deepEqual(endingsOf([{ remoteUntil: Infinity, wasAwaited: true }]), ['omitted after 30 s'])
 })
 
+test('a partition gets its whole wait although it shares its fetches with one that has had it', () => {
+  const endings = endingsOf([{ remoteUntil: Infinity, wasAwaited: true }, { remoteUntil: 300 * second }])
+  assert.deepEqual(endings, ['omitted after 330 s', 'copied after 300 s'])
+})
+
 test('a partition that advances starts the wait again for the others', () => {
   assert.deepEqual(endingsOf([{ remoteUntil: 500 * second }, { remoteUntil: 900 * second }]), ['copied after 500 s', 'copied after 900 s'])
 })
@@ -148,14 +151,13 @@ test('no combination of facts breaks an assertion, and a failing fetch reports i
   const cause = new AdminError('UNKNOWN_SERVER_ERROR', 'Failed.')
   const time = (): number => random.pick([-Infinity, -1, 0, 1, 30 * second, waitMsMax, Infinity])
   for (let count = 0; count < 5_000; count += 1) {
-    const choices: Step[] = [{ kind: 'advanced' }, { kind: 'failed', cause }, { kind: 'silent' }]
+    const choices: Step[] = [{ kind: 'advanced' }, { kind: 'failed', cause }, { kind: 'silent', wasAwaited: random.chance(0.5) }]
     const facts: FetchFacts = {
       steps: Array.from({ length: random.below(3) }, () => random.pick(choices)),
       isThrottled: random.chance(0.3),
       sinceRecordsMs: time(),
       stalledMs: time(),
       waitMsMax: time(),
-      wasAwaited: random.chance(0.5),
     }
     const situation = classifyFetch(facts)
     if (situation.kind === 'failing') assert.equal(situation.cause, cause)

@@ -54,8 +54,8 @@ export type Step =
   | { readonly kind: 'advanced' }
   /** It has an error that may pass. */
   | { readonly kind: 'failed'; readonly cause: AdminError }
-  /** It has neither records nor an error. */
-  | { readonly kind: 'silent' }
+  /** It has neither records nor an error. `wasAwaited` if an earlier pass of this run has given up on it. */
+  | { readonly kind: 'silent'; readonly wasAwaited: boolean }
 
 export interface FetchFacts {
   /** One for each partition of the fetch. */
@@ -67,8 +67,6 @@ export interface FetchFacts {
   readonly stalledMs: Millis
   /** The run's limit for one wait. */
   readonly waitMsMax: Millis
-  /** This run has already given up on the partitions once. */
-  readonly wasAwaited: boolean
 }
 
 /** The situation of a fetch. The first two start the wait again; the next three use it up, and the run fails if one of them outlasts it. */
@@ -92,22 +90,22 @@ export function classifyFetch(facts: FetchFacts): FetchSituation {
   return situation
 }
 
-function situationOf({ steps, isThrottled, sinceRecordsMs, stalledMs, waitMsMax, wasAwaited }: FetchFacts): FetchSituation {
+function situationOf({ steps, isThrottled, sinceRecordsMs, stalledMs, waitMsMax }: FetchFacts): FetchSituation {
   if (steps.some((it) => it.kind === 'advanced')) return { kind: 'advancing' }
   if (isThrottled && sinceRecordsMs < quotaWaitMs) return { kind: 'sharing-quota' }
   const failed = steps.findLast((it) => it.kind === 'failed')
   if (failed !== undefined) return { kind: 'failing', cause: failed.cause }
   if (isThrottled) return { kind: 'throttled' }
   // A slow remote tier gets the whole wait, but only once in a run, which has several passes.
-  const waitMs = wasAwaited ? Math.min(waitMsMax, fetchWaitMsMax) : waitMsMax
+  const isFirstWait = steps.some((it) => it.kind === 'silent' && !it.wasAwaited)
+  const waitMs = isFirstWait ? waitMsMax : Math.min(waitMsMax, fetchWaitMsMax)
   return { kind: stalledMs < waitMs ? 'silent' : 'silent-too-long' }
 }
 
-function assertHasWaited({ steps, isThrottled, stalledMs, waitMsMax, wasAwaited }: FetchFacts): void {
+function assertHasWaited({ steps, isThrottled, stalledMs, waitMsMax }: FetchFacts): void {
   assert(!isThrottled, 'a quota makes no partition unreadable')
-  assert(
-    steps.every((it) => it.kind === 'silent'),
-    'only silent partitions are left out for silence',
-  )
-  assert(wasAwaited || stalledMs >= waitMsMax, 'a partition gets the whole wait once')
+  for (const step of steps) {
+    assert(step.kind === 'silent', 'only silent partitions are left out for silence')
+    assert(step.wasAwaited || stalledMs >= waitMsMax, 'a partition gets the whole wait once')
+  }
 }
