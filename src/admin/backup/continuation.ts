@@ -126,7 +126,7 @@ export type Situation =
 export function classifyResponse(facts: ContinuationFacts): Situation {
   const { last, needsVerification } = facts.copy
   const situation = last !== null && needsVerification ? verify(last, facts) : extend(facts)
-  if (situation.kind === 'new-batches') assertContinues(facts, situation.batches, situation.proof)
+  assertContinues(facts, situation)
   return situation
 }
 
@@ -298,7 +298,9 @@ function firstOutOfOrder(batches: readonly BatchAt[]): BatchHeader | null {
   return null
 }
 
-function assertContinues({ copy, target }: ContinuationFacts, batches: readonly BatchAt[], proof: Proof): void {
+export function assertContinues({ copy, target }: ContinuationFacts, situation: Situation): void {
+  if (situation.kind !== 'new-batches') return
+  const { batches, proof } = situation
   let nextOffset = copy.last === null ? 0 : copy.position
   for (const { header } of batches) {
     assert(header.baseOffset >= nextOffset, 'a copy holds each offset once, in order')

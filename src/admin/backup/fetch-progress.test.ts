@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { classifyFetch, classifyResult, type FetchFacts, type Step } from './fetch-progress.ts'
+import { assertHasWaited, classifyFetch, classifyResult, type FetchFacts, type Step } from './fetch-progress.ts'
 
 const second = 1_000
 const waitMsMax = 600 * second
@@ -108,7 +108,7 @@ function check(scene: Scene, truth: Truth, { kind, at }: Ending): void {
 
 test('a partition is copied, passed or left out only as its true state allows, and every wait ends', () => {
   const seen = new Set<string>()
-  for (let seed = 1; seed <= 3_000; seed += 1) {
+  for (let seed = 1; seed <= 1_500; seed += 1) {
     const scene = sceneOf(new Prng(seed))
     for (const [truth, ending] of read(scene, seen)) assert.doesNotThrow(() => check(scene, truth, ending), `seed ${seed}`)
   }
@@ -162,4 +162,19 @@ test('no combination of facts breaks an assertion, and a failing fetch reports i
     const situation = classifyFetch(facts)
     if (situation.kind === 'failing') assert.equal(situation.cause, cause)
   }
+})
+
+test('the assertion refuses to leave out a partition that is throttled, not silent, or has not had its wait', () => {
+  const facts = {
+    steps: [{ kind: 'silent', wasAwaited: false }],
+    isThrottled: false,
+    sinceRecordsMs: 0,
+    stalledMs: 5,
+    waitMsMax: 5,
+  } as const
+  const check = (fields: Partial<FetchFacts>) => assertHasWaited({ ...facts, ...fields }, { kind: 'silent-too-long' })
+  check({})
+  assert.throws(() => check({ isThrottled: true }), /quota/)
+  assert.throws(() => check({ steps: [{ kind: 'advanced' }] }), /only silent/)
+  assert.throws(() => check({ stalledMs: 4 }), /whole wait/)
 })

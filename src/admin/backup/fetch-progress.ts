@@ -86,7 +86,7 @@ export type FetchSituation =
 
 export function classifyFetch(facts: FetchFacts): FetchSituation {
   const situation = situationOf(facts)
-  if (situation.kind === 'silent-too-long') assertHasWaited(facts)
+  assertHasWaited(facts, situation)
   return situation
 }
 
@@ -97,12 +97,14 @@ function situationOf({ steps, isThrottled, sinceRecordsMs, stalledMs, waitMsMax 
   if (failed !== undefined) return { kind: 'failing', cause: failed.cause }
   if (isThrottled) return { kind: 'throttled' }
   // A slow remote tier gets the whole wait, but only once in a run, which has several passes.
+  // Stryker disable next-line ConditionalExpression: every step is silent here; the types need the test
   const isFirstWait = steps.some((it) => it.kind === 'silent' && !it.wasAwaited)
   const waitMs = isFirstWait ? waitMsMax : Math.min(waitMsMax, fetchWaitMsMax)
   return { kind: stalledMs < waitMs ? 'silent' : 'silent-too-long' }
 }
 
-function assertHasWaited({ steps, isThrottled, stalledMs, waitMsMax }: FetchFacts): void {
+export function assertHasWaited({ steps, isThrottled, stalledMs, waitMsMax }: FetchFacts, situation: FetchSituation): void {
+  if (situation.kind !== 'silent-too-long') return
   assert(!isThrottled, 'a quota makes no partition unreadable')
   for (const step of steps) {
     assert(step.kind === 'silent', 'only silent partitions are left out for silence')

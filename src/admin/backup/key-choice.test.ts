@@ -2,7 +2,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { chooseKey, chooseStorage, type Header, type KeyFacts, previousCandidates, successorCandidates } from './key-choice.ts'
+import {
+  assertMayBePlain,
+  chooseKey,
+  chooseStorage,
+  type Header,
+  type KeyFacts,
+  previousCandidates,
+  type StorageFacts,
+  successorCandidates,
+} from './key-choice.ts'
 
 interface Run {
   readonly series: string
@@ -225,6 +234,12 @@ test('a return to an earlier passphrase does not return to its key', () => {
   assert.equal(resultsOf([first, change, { passphrase: 'one', isNewPassphrase: true }]).at(-1), 'key 003')
 })
 
+test('a manifest is a candidate once, and the previous backup is not its own successor', () => {
+  const previous: Header = { id: '1', kind: 'manifest', isOwn: true, keyId: 'key' }
+  assert.deepEqual(previousCandidates([previous], true), [previous])
+  assert.deepEqual(successorCandidates([{ ...previous, keyId: 'forged' }], previous), [])
+})
+
 test('no headers break an assertion', () => {
   const random = new Prng(1)
   const maybe = (): boolean | undefined => pickOrOmit(random, [undefined, true, false])
@@ -237,5 +252,18 @@ test('no headers break an assertion', () => {
       isPlainByChoice: maybe(),
     }))
     assert.doesNotThrow(() => chooseStorage({ headers, encrypts: maybe(), hasPassphrase: random.chance(0.5) }))
+  }
+})
+
+test('the assertion refuses readable records that nobody has asked for', () => {
+  const keyed: Header = { id: '1', kind: 'manifest', isOwn: true, keyId: 'key' }
+  const exempt: Header = { id: '2', kind: 'manifest', isOwn: true, isPlainByChoice: true }
+  for (const kind of ['plain-location', 'plain-by-choice'] as const) {
+    const check = (fields: Partial<StorageFacts>) =>
+      assertMayBePlain({ headers: [keyed, exempt], encrypts: undefined, hasPassphrase: false, ...fields }, { kind })
+    check({})
+    assert.throws(() => check({ encrypts: true }), /--encrypt/)
+    assert.throws(() => check({ hasPassphrase: true }), /follows no exemption/)
+    assert.throws(() => check({ headers: [keyed, { ...exempt, isOwn: false }] }), /only an exempted series/)
   }
 })

@@ -53,7 +53,7 @@ export type Storage =
 
 export function chooseStorage(facts: StorageFacts): Storage {
   const storage = storageOf(facts)
-  if (storage.kind === 'plain-location' || storage.kind === 'plain-by-choice') assertMayBePlain(facts)
+  assertMayBePlain(facts, storage)
   return storage
 }
 
@@ -71,7 +71,8 @@ function storageOf({ headers, encrypts, hasPassphrase }: StorageFacts): Storage 
   return wasPlain ? { kind: 'newly-encrypted', encryptedId } : { kind: 'encrypted' }
 }
 
-function assertMayBePlain({ headers, encrypts, hasPassphrase }: StorageFacts): void {
+export function assertMayBePlain({ headers, encrypts, hasPassphrase }: StorageFacts, storage: Storage): void {
+  if (storage.kind !== 'plain-location' && storage.kind !== 'plain-by-choice') return
   assert(encrypts !== true, 'a run with --encrypt stores no readable records')
   if (encrypts === false || headers.every((it) => it.keyId === undefined)) return
   assert(!hasPassphrase, 'a run that can encrypt follows no exemption')
