@@ -33,6 +33,7 @@ export const testsByFile = {
   'src/coordinators/transactions/moved-producers.ts': ['src/coordinators/transactions/moved-transaction.test.ts'],
 
   // When a job is finished
+  'src/coordinators/share/partition/acknowledgement.ts': ['src/coordinators/share/partition/acknowledgement.test.ts'],
 
   // Where a consumer continues, and what it commits
   'src/client/records/log-continuity.ts': ['src/client/records/log-continuity.test.ts'],

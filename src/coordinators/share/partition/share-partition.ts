@@ -40,9 +40,10 @@
  *
  * After each input the caller runs `takeWrite`, `takeFailures`, `takeDeadLetters` and `takeCopies`, and sets a timer for `deadline`.
  */
-import { assert } from '../../../base/assert.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { noOutcomes, type OutcomeCounts } from '../../../protocol/queues/outcome-fields.ts'
+import { classifyAcknowledgement, endOfRun, isAcknowledgeType, refusalOf } from './acknowledgement.ts'
 import { Acquisition } from './acquisition.ts'
 import { attemptsOf, hasFailed, InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
@@ -305,7 +306,7 @@ export class SharePartition {
     return acquired
   }
 
-  /** Applies all of the batches or none. As in Kafka, offsets below the start offset are ignored. */
+  /** Applies all of the batches or none, by the rule in `acknowledgement.ts`. */
   acknowledge(
     memberId: string,
     batches: readonly AcknowledgementBatch[],
@@ -313,31 +314,24 @@ export class SharePartition {
     cause: ReleaseCause = 'failed',
     notes?: ReleaseNotes,
   ): AcknowledgeResult {
-    if (this.isFenced) return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'The share partition is fenced.')
-    let previousLastOffset = -1
-    for (const batch of batches) {
-      const refusal = this.checkAcknowledgement(memberId, batch, previousLastOffset)
-      if (refusal !== null) return refusal
-      previousLastOffset = Math.max(previousLastOffset, batch.lastOffset)
-    }
+    const { records, startOffset, isFenced } = this
+    const { renewEnabled } = this.settings
+    const situation = classifyAcknowledgement({ memberId, isFenced, startOffset, records, renewEnabled }, batches)
+    if (situation.kind !== 'held') return refusalOf(situation)
 
-    for (const offset of notes === undefined
-      ? NO_RANGES
-      : [notes.delays, notes.errors, notes.lastAttempts].flatMap((it) => [...(it?.keys() ?? [])]))
-      this.records.isolate(offset, offset)
+    if (notes !== undefined) this.isolateNoted(notes)
     let changed = false
     for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
-      for (let from = 0, to = 1; from < types.length; from = to++) {
+      for (let from = 0, to = 0; from < types.length; from = to) {
         const type = types[from]
-        while (to < types.length && types[to] === type) to++
-        for (const range of this.records.isolate(firstOffset + from, to === types.length ? lastOffset : firstOffset + to - 1)) {
-          if (type === AcknowledgeType.RELEASE && cause !== 'unstarted') range.losses = 0
-          this.countOutcome(range, type, notes?.errors?.get(range.firstOffset)?.message)
-          if (type === AcknowledgeType.ACCEPT) this.transition(range, RecordState.ACKNOWLEDGED)
-          else if (type === AcknowledgeType.RELEASE) this.releaseAsNoted(range, cause, now, notes)
-          else if (type === AcknowledgeType.REJECT) this.giveUp(range, 'rejected')
-          else if (type === AcknowledgeType.GAP) this.transition(range, RecordState.ARCHIVED)
-          else this.renew(range, now)
+        assert(type !== undefined && isAcknowledgeType(type), 'an acknowledgement has an unknown type')
+        to = endOfRun(types, from)
+        // The last run reaches to the end of the batch, which covers a batch with a single type.
+        const lastOfRun = to === types.length ? lastOffset : firstOffset + to - 1
+        // No range is below the start offset, so the ignored offsets drop out here.
+        for (const range of records.isolate(firstOffset + from, lastOfRun)) {
+          assert(range.state === RecordState.ACQUIRED && range.memberId === memberId, 'a member acknowledges a record without its lock')
+          this.applyAcknowledgement(range, type, cause, now, notes)
           changed ||= !this.isDurable(range)
         }
       }
@@ -581,44 +575,41 @@ export class SharePartition {
     }
   }
 
-  private checkAcknowledgement(memberId: string, batch: AcknowledgementBatch, previousLastOffset: number): AcknowledgeResult | null {
-    const { firstOffset, lastOffset, acknowledgeTypes: types } = batch
-    const { records, startOffset } = this
-    if (firstOffset > lastOffset || firstOffset < previousLastOffset || (types.length !== 1 && types.length !== sizeOf(batch))) {
-      return refused(
-        ErrorCode.INVALID_REQUEST,
-        'Acknowledgement batches must be in order, with one acknowledge type or one for each offset.',
-      )
+  /** A note is about one job, so each noted offset gets a range of its own. A split changes no state, whoever holds the range. */
+  private isolateNoted({ delays, errors, lastAttempts }: ReleaseNotes): void {
+    for (const noted of [delays, errors, lastAttempts]) {
+      for (const offset of noted?.keys() ?? NO_RANGES) this.records.isolate(offset, offset)
     }
-    if (types.some((type) => type < AcknowledgeType.GAP || type > AcknowledgeType.RENEW))
-      return refused(ErrorCode.INVALID_REQUEST, 'Invalid acknowledge type.')
-    if (lastOffset < startOffset) return null
-    if (startOffset === records.endOffset)
-      return refused(ErrorCode.INVALID_RECORD_STATE, `Offsets ${firstOffset} to ${lastOffset} are not acquired.`)
-    if (lastOffset >= records.endOffset) return refused(ErrorCode.INVALID_REQUEST, `Offset ${lastOffset} is past the acquired records.`)
-    if (firstOffset === previousLastOffset && firstOffset >= startOffset) {
-      return refused(ErrorCode.INVALID_RECORD_STATE, `Offset ${firstOffset} is acknowledged twice.`)
-    }
-    let offset = Math.max(firstOffset, startOffset)
-    for (const range of records.overlapping(firstOffset, lastOffset)) {
-      if (range.firstOffset > offset || range.state !== RecordState.ACQUIRED || range.memberId !== memberId) break
-      offset = range.lastOffset + 1
-    }
-    if (offset <= lastOffset)
-      return refused(ErrorCode.INVALID_RECORD_STATE, `The member does not hold offset ${offset}. Its lock may have expired.`)
-    if (!this.settings.renewEnabled && types.includes(AcknowledgeType.RENEW)) {
-      return refused(
-        ErrorCode.INVALID_RECORD_STATE,
-        'The group does not allow renewing acquisition locks (share.renew.acknowledge.enable).',
-      )
-    }
-    return null
   }
 
-  /** A release counts in `release`. A worker that has copied a failed job itself accepts the original, and reports the error. */
-  private countOutcome(range: InFlightRange, type: number | undefined, error: string | undefined): void {
-    if (type === AcknowledgeType.ACCEPT && error === undefined) this.outcomes.completed += sizeOf(range)
-    else if (type === AcknowledgeType.ACCEPT || type === AcknowledgeType.REJECT) this.countFailure(range, error ?? FAILURES.rejected)
+  private applyAcknowledgement(
+    range: InFlightRange,
+    type: AcknowledgeType,
+    cause: ReleaseCause,
+    now: number,
+    notes: ReleaseNotes | undefined,
+  ): void {
+    const error = notes?.errors?.get(range.firstOffset)?.message
+    switch (type) {
+      case AcknowledgeType.ACCEPT:
+        // A worker that has copied a failed job itself accepts the original, and reports the error.
+        if (error === undefined) this.outcomes.completed += sizeOf(range)
+        else this.countFailure(range, error)
+        return this.transition(range, RecordState.ACKNOWLEDGED)
+      case AcknowledgeType.RELEASE:
+        // The member has run the record and survived it.
+        if (cause !== 'unstarted') range.losses = 0
+        return this.releaseAsNoted(range, cause, now, error ?? FAILURES.released, notes)
+      case AcknowledgeType.REJECT:
+        this.countFailure(range, error ?? FAILURES.rejected)
+        return this.giveUp(range, 'rejected')
+      case AcknowledgeType.GAP:
+        return this.transition(range, RecordState.ARCHIVED)
+      case AcknowledgeType.RENEW:
+        return this.renew(range, now)
+      default:
+        return unreachable(type)
+    }
   }
 
   private countFailure(range: InFlightRange, message: string): void {
@@ -638,9 +629,8 @@ export class SharePartition {
     this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
   }
 
-  private releaseAsNoted(range: InFlightRange, cause: ReleaseCause, now: number, notes: ReleaseNotes | undefined): void {
+  private releaseAsNoted(range: InFlightRange, cause: ReleaseCause, now: number, error: string, notes: ReleaseNotes | undefined): void {
     const delayMs = notes?.delays?.get(range.firstOffset)
-    const error = notes?.errors?.get(range.firstOffset)?.message ?? FAILURES.released
     if (delayMs !== undefined) {
       this.release(range, 'unstarted', now)
       range.retry = { cause: 'requested', since: now, delayMs }
@@ -839,8 +829,4 @@ export function clientErrorOf(persisterError: number): ErrorCode {
     default:
       return ErrorCode.UNKNOWN_SERVER_ERROR
   }
-}
-
-function refused(errorCode: ErrorCode, errorMessage: string): AcknowledgeResult {
-  return { kind: 'refused', errorCode, errorMessage }
 }

@@ -9,6 +9,7 @@ export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVI
 
 /** Kafka's AcknowledgeType ids. A client sends GAP for an acquired offset that holds no record, or a control record. */
 export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
+export type AcknowledgeType = (typeof AcknowledgeType)[keyof typeof AcknowledgeType]
 
 export type { OffsetRange }
 

@@ -1,5 +1,6 @@
 // Bugs in share groups: the share-partition, the share coordinator, and the queue features with their worker.
 const partition = 'coordinators/share/partition/share-partition'
+const acknowledgement = 'coordinators/share/partition/acknowledgement'
 const coordinator = 'coordinators/share/state/share-state-machine'
 
 /** One edit of a module, which the module's own unit tests must detect. */
@@ -46,7 +47,7 @@ export const shareMutants = [
     name: 'a member can acknowledge the records of another',
     history: 'A late release frees a record that its next holder is processing',
     rule: 'Q-2',
-    ...edit(partition, 'range.state !== RecordState.ACQUIRED || range.memberId !== memberId', 'range.state !== RecordState.ACQUIRED'),
+    ...edit(acknowledgement, 'range.state !== RecordState.ACQUIRED || range.memberId !== memberId', 'range.state !== RecordState.ACQUIRED'),
   },
   {
     name: 'a renewal does not extend the lock',
