@@ -1,4 +1,5 @@
 /** Chooses the records of one fetch and locks them. The sizes follow Kafka's SharePartition.acquire. */
+import { assert } from '../../../base/assert.ts'
 import { attemptsOf, NO_BATCH, sizeOf, type InFlightRange, type InFlightRecords } from './in-flight-records.ts'
 import { RecordState, type AcquiredRecords, type AcquireRequest, type OffsetRange } from './types.ts'
 
@@ -104,6 +105,7 @@ export class Acquisition {
 
   private lock(firstOffset: number, lastOffset: number, mayJoinPrevious: boolean): void {
     for (const range of this.records.isolate(firstOffset, lastOffset)) {
+      assert(this.isAcquirable(range), 'a fetch locks a record that is held, complete or not stored yet')
       range.state = RecordState.ACQUIRED
       range.deliveryCount++
       range.wasFetched = true

@@ -45,6 +45,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { noOutcomes, type OutcomeCounts } from '../../../protocol/queues/outcome-fields.ts'
 import { classifyAcknowledgement, endOfRun, isAcknowledgeType, refusalOf } from './acknowledgement.ts'
 import { Acquisition } from './acquisition.ts'
+import { assertWithinLimits, type FetchFacts, fetchLimitOf } from './fetch-limit.ts'
 import { attemptsOf, hasFailed, InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
 import { LOSSES_BEFORE_RUNNING_ALONE, LOSSES_KEPT_MS, LOSSES_PER_INTERRUPTION, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
@@ -261,48 +262,40 @@ export class SharePartition {
 
   /** Locks records of the fetched batches for a member. The result is sorted. If it is empty, `nextFetchOffset` may still have moved. */
   acquire(request: AcquireRequest, now: number): readonly AcquiredRecords[] {
-    const { records, settings } = this
+    const { records } = this
     const first = request.batches[0]
-    if (this.isFenced || !this.startOffsetStored || first === undefined || request.maxRecords <= 0) return []
-    if (request.fetchOffset > records.endOffset) return []
+    if (first === undefined || !this.mayAcquire(request)) return []
 
     for (const batch of request.batches) this.noteCopies(batch, now)
-    // At the limit of record locks, only offsets that are already in flight can be acquired.
+    // These depend on `prefersNew`, which lasts for one fetch. That fetch skips the retries at the start of its first batch.
     const freeLocks = this.freeLocks()
-    const freeCapacity = this.freeCapacity()
     const firstOffset = this.prefersNew ? Math.max(first.firstOffset, request.fetchOffset) : first.firstOffset
     this.prefersNew = false
+    const freeCapacity = this.freeCapacity()
+
+    // Compaction has removed the offsets before the first batch, so the limits count from there.
     this.archiveAvailable(request.fetchOffset, first.firstOffset - 1)
     const locksEnd = records.endOffset + freeLocks
     const capacityEnd = records.endOffset + freeCapacity
+
     const waitingBefore = this.waiting.size
-    const batches = settings.deliveryDelayMs > 0 ? this.holdBack(request.batches, locksEnd, capacityEnd, now) : request.batches
-    const last = batches.at(-1)
-    if (last === undefined) return []
-    // As in Kafka, `batch_optimized` passes the limit of record locks to finish a batch. A record that is held back uses no lock.
-    const finishesBatch = freeLocks > 0 && !request.recordLimit
-    const endOffsetMax = finishesBatch ? capacityEnd : Math.min(capacityEnd, locksEnd + this.waiting.size - waitingBefore)
-    const lastOffset = Math.min(last.lastOffset, Math.max(records.endOffset, endOffsetMax) - 1)
-    const aborted = batches.filter((batch) => batch.aborted)
-    for (const batch of aborted) this.archiveAvailable(batch.firstOffset, Math.min(batch.lastOffset, records.endOffset - 1))
+    const batches = this.settings.deliveryDelayMs > 0 ? this.holdBack(request.batches, locksEnd, capacityEnd, now) : request.batches
+    const heldBack = this.waiting.size - waitingBefore
 
-    const lockDeadline = now + settings.recordLockDurationMs
-    const acquired = new Acquisition(records, request, {
-      firstOffset,
-      lastOffset,
-      maxRecords: finishesBatch ? Math.min(request.maxRecords, freeLocks) : request.maxRecords,
-      deliveryCountLimit: settings.deliveryCountLimit,
-      lockDeadline,
-      committedWriteId: this.committedWriteId,
-    }).run()
-    if (acquired.length > 0) this.lockDeadline = Math.min(this.lockDeadline, lockDeadline)
-    for (const batch of batches) this.noteCopies(batch, now)
-    const alternates = settings.copiesBackoffs === true && settings.retryBackoffMs > 0 && freeCapacity > CROWDED_RECORDS / 2
-    this.prefersNew = alternates && acquired.length > 0 && acquired.every((it) => it.deliveryCount > 1)
-
-    for (const batch of aborted) {
-      if (batch.firstOffset <= Math.min(records.endOffset, lastOffset)) this.archiveAvailable(batch.firstOffset, batch.lastOffset)
+    const facts: FetchFacts = {
+      maxRecords: request.maxRecords,
+      recordLimit: request.recordLimit,
+      endOffset: records.endOffset,
+      freeLocks,
+      // A record that is held back uses no lock.
+      locksEnd: locksEnd + heldBack,
+      capacityEnd,
     }
+    const acquired = this.lockBatches(request, batches, firstOffset, facts, now)
+    assertWithinLimits(facts, acquired)
+
+    const hasOnlyRetries = acquired.length > 0 && acquired.every((it) => it.deliveryCount > 1)
+    this.prefersNew = hasOnlyRetries && this.mayAlternate(freeCapacity)
     return acquired
   }
 
@@ -573,6 +566,59 @@ export class SharePartition {
     for (const range of this.records.isolate(written.firstOffset, written.lastOffset)) {
       if (range.state === RecordState.ARCHIVING && range.cause === null) this.transition(range, RecordState.ARCHIVED)
     }
+  }
+
+  private mayAcquire({ maxRecords, fetchOffset }: AcquireRequest): boolean {
+    if (this.isFenced) return false
+    // The next leader could choose a later start offset, and skip the delivered records.
+    if (!this.startOffsetStored) return false
+    // A read past the end offset says nothing about the offsets before it.
+    if (fetchOffset > this.records.endOffset) return false
+    return maxRecords > 0
+  }
+
+  /** Locks the available records of the batches from `firstOffset` on, up to the fetch's limit, and archives the aborted ones. */
+  private lockBatches(
+    request: AcquireRequest,
+    batches: readonly FetchedBatch[],
+    firstOffset: number,
+    facts: FetchFacts,
+    now: number,
+  ): readonly AcquiredRecords[] {
+    const { records, settings } = this
+    const last = batches.at(-1)
+    if (last === undefined) return []
+    const limit = fetchLimitOf(facts)
+    const lastOffset = Math.min(last.lastOffset, limit.endOffset - 1)
+
+    // The acquisition skips a new aborted batch, but would take aborted offsets that are in flight for redeliveries.
+    const aborted = batches.filter((batch) => batch.aborted)
+    for (const batch of aborted) this.archiveAvailable(batch.firstOffset, Math.min(batch.lastOffset, records.endOffset - 1))
+
+    const lockDeadline = now + settings.recordLockDurationMs
+    const acquired = new Acquisition(records, request, {
+      firstOffset,
+      lastOffset,
+      maxRecords: limit.maxRecords,
+      deliveryCountLimit: settings.deliveryCountLimit,
+      lockDeadline,
+      committedWriteId: this.committedWriteId,
+    }).run()
+    if (acquired.length > 0) this.lockDeadline = Math.min(this.lockDeadline, lockDeadline)
+    // The new records have ranges only now.
+    for (const batch of batches) this.noteCopies(batch, now)
+
+    // An aborted batch past the end offset stays, because its completion would put the records before it in flight.
+    for (const batch of aborted) {
+      if (batch.firstOffset <= Math.min(records.endOffset, lastOffset)) this.archiveAvailable(batch.firstOffset, batch.lastOffset)
+    }
+    return acquired
+  }
+
+  /** New records may precede due retries only while their own failures can leave for the timer topic, and capacity remains for them. */
+  private mayAlternate(freeCapacity: number): boolean {
+    const copiesBackoffs = this.settings.copiesBackoffs === true && this.settings.retryBackoffMs > 0
+    return copiesBackoffs && freeCapacity > CROWDED_RECORDS / 2
   }
 
   /** A note is about one job, so each noted offset gets a range of its own. A split changes no state, whoever holds the range. */

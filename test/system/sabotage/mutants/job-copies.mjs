@@ -35,7 +35,7 @@ export const jobCopyMutants = [
     edits: [
       {
         file: 'coordinators/share/partition/share-partition.ts',
-        find: 'this.prefersNew = alternates &&',
+        find: 'this.prefersNew = hasOnlyRetries &&',
         replace: 'this.prefersNew = false &&',
       },
     ],
