@@ -35,6 +35,7 @@ export const testsByFile = {
   // When a job is finished
   'src/coordinators/share/partition/acknowledgement.ts': ['src/coordinators/share/partition/acknowledgement.test.ts'],
   'src/coordinators/share/partition/fetch-limit.ts': ['src/coordinators/share/partition/fetch-limit.test.ts'],
+  'src/coordinators/share/state/initialization.ts': ['src/coordinators/share/state/initialization.test.ts'],
 
   // Where a consumer continues, and what it commits
   'src/client/records/log-continuity.ts': ['src/client/records/log-continuity.test.ts'],

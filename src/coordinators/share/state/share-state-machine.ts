@@ -1,17 +1,7 @@
 import { bisect, sum } from '../../../base/lists.ts'
 import type { Decision, Ticket } from '../../../base/machine.ts'
 import type { QueueRateLimit } from '../../../config/queue-rate-limit.ts'
-import {
-  type Epoch,
-  type Millis,
-  NEVER,
-  NO_EPOCH,
-  NO_OFFSET,
-  NO_UUID,
-  type Offset,
-  type Timestamp,
-  type Uuid,
-} from '../../../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, NO_OFFSET, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { outcomeBytesOf, outcomeCountsField, withOutcomes } from '../../../protocol/queues/outcome-fields.ts'
 import type { HostedStateMachine } from '../../../base/state-machine/state-machine-host.ts'
@@ -24,9 +14,17 @@ import {
   successReply,
 } from './commands.ts'
 import { finishedBatchOf } from './finished-batches.ts'
+import { assertMovesForward, classifyInitialization, type StoredEpochs } from './initialization.ts'
 import { RateBudget, rateBudgetBytesMax, rateBudgetField, type StoredBudget, withBudgetOf } from './rate-budget.ts'
 import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, shareStateRecordBytesMax, type ShareUpdate } from './records.ts'
-import { coordinatorKeyOf, type SharePartitionKey, type StateBatch, type StateInitialization, type StateWrite } from './share-state.ts'
+import {
+  coordinatorKeyOf,
+  isFenced,
+  type SharePartitionKey,
+  type StateBatch,
+  type StateInitialization,
+  type StateWrite,
+} from './share-state.ts'
 import { combineBatches, normalizeBatches } from './state-batches.ts'
 import { compareStateVersions, noStateVersion, type StateVersion, stateVersionOf, stateVersionTag } from './state-version.ts'
 import { type LogEpochs, logEpochsBytesMax, logEpochsOf, logEpochsTag } from './log-epochs.ts'
@@ -258,29 +256,55 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
 
   private initialize(key: SharePartitionKey, old: ShareSnapshot | undefined, request: StateInitialization): Outcome {
     const { stateEpoch, startOffset, version } = request
-    const order = old === undefined ? null : orderOf(version, old)
-    if (order !== null && order < 0) return fencedState
-    const senderEpoch = request.logEpochs?.at(-1)?.epoch
-    if (old !== undefined && isFenced(senderEpoch ?? NO_EPOCH, old.leaderEpoch)) return fencedLeader
-    // Only the version of a group coordinator orders groups with the same id.
-    const isOrdered = order !== null && version?.offsetsTopicId !== NO_UUID
-    if (!isOrdered && old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
-    if (!this.exists(key)) return unknownPartition
     const finished = startOffset === NO_OFFSET ? [] : (request.finished ?? []).map(finishedBatchOf)
-    if (!hasValidOffsets({ startOffset, stateBatches: finished })) return invalidOffsets
-    if (Buffer.byteLength(key.groupId) > groupIdBytesMax)
-      return refusal(ErrorCode.INVALID_REQUEST, `The group id is longer than ${groupIdBytesMax} bytes.`)
-    // A delayed duplicate must not erase the progress since then. Without a version, a start offset may be a reset within the epoch.
-    const isDuplicate = order === null ? old?.stateEpoch === stateEpoch && startOffset === NO_OFFSET : order === 0
-    if (isDuplicate) return { reply: successReply }
+    const stored = old === undefined ? null : storedEpochsOf(old)
+    const situation = classifyInitialization({
+      stored,
+      request: { version, stateEpoch, startOffset, leaderEpoch: senderEpochOf(request) ?? NO_EPOCH },
+      partitionExists: this.exists(key),
+      hasValidOffsets: hasValidOffsets({ startOffset, stateBatches: finished }),
+      groupIdFits: Buffer.byteLength(key.groupId) <= groupIdBytesMax,
+    })
+    switch (situation) {
+      case 'older-version':
+      case 'older-state-epoch':
+        return fencedState
+      case 'older-leader':
+        return fencedLeader
+      case 'unknown-partition':
+        return unknownPartition
+      case 'invalid-offsets':
+        return invalidOffsets
+      case 'long-group-id':
+        return refusal(ErrorCode.INVALID_REQUEST, `The group id is longer than ${groupIdBytesMax} bytes.`)
+      case 'duplicate':
+        return { reply: successReply }
+      case 'first':
+      case 'newer-version':
+      case 'unordered': {
+        const value = this.initialState(key, old, request, finished)
+        if (stored !== null) assertMovesForward(stored, { ...value, version: stateVersionOf(value) })
+        return { reply: successReply, change: this.snapshotOf(key, value) }
+      }
+    }
+  }
+
+  /** The old state passes on only its epochs and its rate budget. */
+  private initialState(
+    key: SharePartitionKey,
+    old: ShareSnapshot | undefined,
+    request: StateInitialization,
+    finished: readonly StateBatch[],
+  ): ShareSnapshot {
+    const { stateEpoch, startOffset, version } = request
     const now = this.deps.wallTime()
     const stateBatches = this.fitting(key, normalizeBatches(finished, startOffset))
     const completeCount = sum(stateBatches, (it) => it.lastOffset - it.firstOffset + 1)
-    const value = replaced(old, {
+    return replaced(old, {
       snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
       stateEpoch,
       // A lower epoch would tell the leader that the start offset is from before an unclean election or a metadata recovery.
-      leaderEpoch: Math.max(0, senderEpoch ?? this.deps.leaderEpoch(key)),
+      leaderEpoch: Math.max(0, senderEpochOf(request) ?? this.deps.leaderEpoch(key)),
       startOffset,
       deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : Math.min(completeCount, completeCountMax),
       createTimestamp: now,
@@ -288,7 +312,6 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       stateBatches,
       ...logEpochsTag(request.logEpochs ?? logEpochsOf(old ?? {}), withBudgetOf(old ?? {}, stateVersionTag(version))),
     })
-    return { reply: successReply, change: this.snapshotOf(key, value) }
   }
 
   /** The first batches that fit in a snapshot, with space for a later batch in each gap between them. */
@@ -441,8 +464,13 @@ function orderOf(version: StateVersion | undefined, state: ShareSnapshot): numbe
   return version === undefined ? null : compareStateVersions(version, stateVersionOf(state) ?? noStateVersion)
 }
 
-function isFenced(requested: Epoch, stored: Epoch): boolean {
-  return requested !== NO_EPOCH && requested < stored
+function storedEpochsOf(state: ShareSnapshot): StoredEpochs {
+  return { version: stateVersionOf(state) ?? noStateVersion, stateEpoch: state.stateEpoch, leaderEpoch: state.leaderEpoch }
+}
+
+/** The leader epoch of a partition's leader that resets the state. */
+function senderEpochOf(request: StateInitialization): Epoch | undefined {
+  return request.logEpochs?.at(-1)?.epoch
 }
 
 function isStartOffset(offset: Offset): boolean {

@@ -1,4 +1,4 @@
-import type { Epoch, Offset, Uuid } from '../../../base/units.ts'
+import { type Epoch, NO_EPOCH, type Offset, type Uuid } from '../../../base/units.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { FinishedRange } from '../../../protocol/finished-ranges.ts'
 import type { OutcomeCounts } from '../../../protocol/queues/outcome-fields.ts'
@@ -71,6 +71,11 @@ export interface StateSummaryResult extends StateResult {
   /** -1 if the share-partition has no state, or no leader has chosen a start offset. */
   readonly startOffset: Offset
   readonly deliveryCompleteCount: number
+}
+
+/** A request with an epoch of -1 is not checked. */
+export function isFenced(requested: Epoch, stored: Epoch): boolean {
+  return requested !== NO_EPOCH && requested < stored
 }
 
 /** The key in FindCoordinator, whose hash selects the partition of `__share_group_state`. */
