@@ -36,6 +36,7 @@ export const testsByFile = {
   'src/coordinators/share/partition/acknowledgement.ts': ['src/coordinators/share/partition/acknowledgement.test.ts'],
   'src/coordinators/share/partition/fetch-limit.ts': ['src/coordinators/share/partition/fetch-limit.test.ts'],
   'src/coordinators/share/state/initialization.ts': ['src/coordinators/share/state/initialization.test.ts'],
+  'src/client/worker/delivery.ts': ['src/client/worker/delivery.test.ts'],
 
   // Where a consumer continues, and what it commits
   'src/client/records/log-continuity.ts': ['src/client/records/log-continuity.test.ts'],

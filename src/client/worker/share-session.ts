@@ -1,6 +1,8 @@
+import { unreachable } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
+import { offsetCount, type OffsetRange } from '../../base/offset-ranges.ts'
 import type { Clock } from '../../base/ports.ts'
-import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../base/units.ts'
+import { type Millis, NEVER, type NodeId, type Offset, partitionName, type Timestamp } from '../../base/units.ts'
 import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
@@ -24,7 +26,8 @@ import {
   releaseFieldsOf,
   resultsOf,
 } from './acknowledgements.ts'
-import { AcquiredRecords } from './acquired-records.ts'
+import { type AcquiredRecord, AcquiredRecords } from './acquired-records.ts'
+import { assertMayHold, classifyDelivery, type DeliveryFacts } from './delivery.ts'
 import type { DetachedJobs, JobHooks } from './detached-jobs.ts'
 import { firstDueTimeOf, HeldJob, lockLost, placeOf } from './held-job.ts'
 import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
@@ -58,6 +61,25 @@ interface Partition extends AssignedPartition {
 }
 
 type FetchedPartition = ShareFetchResponse['responses'][number]['partitions'][number]
+
+/** The lock of each offset in a response. */
+interface Lock {
+  /** When the request was sent. */
+  readonly lockedAt: Millis
+  readonly lockMs: Millis
+}
+
+/** An offset that a fetch has acquired. */
+interface Delivery extends DeliveryFacts {
+  readonly offset: Offset
+  readonly found: AcquiredRecord | Error | null
+  readonly detached: HeldJob | undefined
+}
+
+interface FetchFailure {
+  readonly error: AdminError
+  readonly errorCode: number
+}
 
 const recordLimitMode = 1
 const closingEpoch = -1
@@ -348,15 +370,13 @@ export class ShareSession {
     sentAt: Millis,
     claims: readonly HeldJob[] = [],
   ): Promise<void> {
-    const { groupId, memberId, registered } = this
     const wanted = new Map(this.partitions)
+    // The response cannot be older than a confirmation from before the request.
     for (const it of wanted.values()) it.confirmed.clear()
-    const missingIn = (all: typeof registered, other: typeof registered) => [...all].flatMap(([key, it]) => (other.has(key) ? [] : it))
-    const added = missingIn(wanted, registered).map(({ topicId, partition }) => ({ topicId, partition, own: [] }))
     const ticket = this.epochs.take()
     const body = {
-      groupId,
-      memberId,
+      groupId: this.groupId,
+      memberId: this.memberId,
       shareSessionEpoch: ticket.epoch,
       maxWaitMs: waitMs,
       minBytes: 1,
@@ -364,11 +384,7 @@ export class ShareSession {
       maxRecords,
       batchSize: maxRecords,
       shareAcquireMode: recordLimitMode,
-      topics: byTopic([...added, ...byPartition(outcomes)], (it) => ({
-        partitionIndex: it.partition,
-        acknowledgementBatches: batchesOf(it.own, false),
-      })),
-      forgottenTopicsData: byTopic(missingIn(registered, wanted), (it) => it.partition),
+      ...this.topicFieldsOf(wanted, outcomes),
       ...workerClaimsField.write({ formerMemberIds: this.state === 'new' ? this.formerMemberIds : [], claims: claims.map(claimOf) }),
     }
     const response = await this.view.toLeader(this.id, [], clientApis.shareFetch, this.queue.withQuery(body), {
@@ -377,67 +393,106 @@ export class ShareSession {
       needs,
     })
     this.reservation = { count: 0, until: -Infinity }
-    if (!this.isApplied(ticket, response)) return
-    if (outcomes.length > 0)
-      this.onAcknowledged(resultsOf(outcomes, response.responses, (it) => [it.acknowledgeErrorCode, it.acknowledgeErrorMessage]))
+    const isApplied = this.isApplied(ticket, response)
+    // The order is the broker's: outcomes, then claims, then new locks.
+    if (outcomes.length > 0) this.onAcknowledged(isApplied ? resultsOf(outcomes, response.responses, acknowledgeErrorOf) : null)
+    if (!isApplied) return
     this.state = 'open'
     this.registered = wanted
-    this.queue.onFetched(response)
-    const features = queueFeaturesField.read(response)
-    const rateLimit = queueRateLimitField.read(response)
-    this.jobsPerMsMax = rateLimit === null ? Infinity : rateLimit.max / rateLimit.perMs
-    this.hasQueueFeatures = features !== null
-    this.startsAtEarliest = features?.startsAtEarliest === true
-    const lockMs = response.acquisitionLockTimeoutMs
-    const claimed = features && claimResultsField.read(response)
-    this.knowsClaims = claimed !== null
-    for (const [at, job] of claims.entries()) {
-      const result = claimed?.results[at]
-      if (result === ClaimResult.GRANTED) this.attach(job, sentAt, lockMs)
-      else if (result === ClaimResult.UNDECIDED) this.claimNotBefore = this.clock.mono() + claimRetryMs
-      else this.hooks.detached.lose(job)
-    }
-    const jobs: HeldJob[] = []
-    const failures: { readonly error: AdminError; readonly errorCode: number }[] = []
-    let acquired = 0
-    for (const { topicId, partitions } of response.responses) {
-      for (const fetched of partitions) {
-        const { partitionIndex, errorCode, errorMessage } = fetched
-        const partition = this.partitions.get(partitionName(topicId, partitionIndex))
-        if (partition === undefined) continue
-        if (errorCode === ErrorCode.NONE) {
-          acquired += this.acquire(partition, fetched, sentAt, lockMs, jobs)
-          continue
-        }
-        failures.push({
-          error: brokerError(errorCode, `get jobs of ${partitionName(partition.topic, partitionIndex)}`, errorMessage),
-          errorCode,
-        })
-        this.onPartitionError(partition, fetched, response.nodeEndpoints)
-        if (errorCode !== ErrorCode.FENCED_LEADER_EPOCH || !this.knowsClaims) continue
-        this.detachAll(partition, 'the partition has a new leader epoch')
-        // An outcome in flight also needs a claim before it is sent again.
-        partition.jobs.clear()
-      }
-    }
-    for (const { topicId, partition, firstOffset, lastOffset } of claimed?.mustRunAlone ?? []) {
-      const at = this.partitions.get(partitionName(topicId, partition))
-      for (const job of jobs) if (job.at === at && job.offset >= firstOffset && job.offset <= lastOffset) job.alone = 'required'
-    }
+    const claimed = this.learnFeatures(response)
+    const lock = { lockedAt: sentAt, lockMs: response.acquisitionLockTimeoutMs }
+    this.onClaimResults(claims, claimed?.results ?? [], lock)
+    const { jobs, failures, acquired } = this.onFetchedPartitions(response, lock)
+    for (const range of claimed?.mustRunAlone ?? []) this.requireRunningAlone(jobs, range)
+
     this.isDrained = acquired < maxRecords
+    // An idle worker keeps no batch in memory.
     if (acquired === 0 && waitMs > 0) for (const it of wanted.values()) it.records.clear()
     this.pace(failures, failures.length === wanted.size, acquired)
     this.pauseWithoutQueue()
-    if (this.queue.isMissing && this.hasQueueFeatures) for (const job of jobs.splice(0)) this.finish(job, 'returned')
-    this.hooks.onJobs(this, jobs)
+    this.passOn(jobs)
+  }
+
+  /** The broker remembers the session's partitions, so a fetch names only the changed ones and those with outcomes. */
+  private topicFieldsOf(wanted: ReadonlyMap<string, Partition>, outcomes: readonly HeldJob[]) {
+    const added = missingIn(wanted, this.registered).map(({ topicId, partition }) => ({ topicId, partition, own: [] }))
+    return {
+      topics: byTopic([...added, ...byPartition(outcomes)], (it) => ({
+        partitionIndex: it.partition,
+        acknowledgementBatches: batchesOf(it.own, false),
+      })),
+      forgottenTopicsData: byTopic(missingIn(this.registered, wanted), (it) => it.partition),
+    }
+  }
+
+  /** Returns the results of the claims, or null if the broker does not know claims. */
+  private learnFeatures(response: ShareFetchResponse) {
+    this.queue.onFetched(response)
+    const features = queueFeaturesField.read(response)
+    const rateLimit = queueRateLimitField.read(response)
+    const claimed = features && claimResultsField.read(response)
+    this.jobsPerMsMax = rateLimit === null ? Infinity : rateLimit.max / rateLimit.perMs
+    this.hasQueueFeatures = features !== null
+    this.startsAtEarliest = features?.startsAtEarliest === true
+    this.knowsClaims = claimed !== null
+    return claimed
+  }
+
+  /** A missing or unknown result counts as a refusal, because the job may have another holder. */
+  private onClaimResults(claims: readonly HeldJob[], results: readonly number[], lock: Lock): void {
+    for (const [at, job] of claims.entries()) {
+      const result = results[at]
+      if (result === ClaimResult.GRANTED) this.attach(job, lock)
+      else if (result === ClaimResult.UNDECIDED) this.claimNotBefore = this.clock.mono() + claimRetryMs
+      else this.hooks.detached.lose(job)
+    }
+  }
+
+  /** `acquired` counts offsets, including those that start no job. */
+  private onFetchedPartitions(response: ShareFetchResponse, lock: Lock) {
+    const jobs: HeldJob[] = []
+    const failures: FetchFailure[] = []
+    let acquired = 0
+    for (const { topicId, partitions } of response.responses) {
+      for (const fetched of partitions) {
+        const partition = this.partitions.get(partitionName(topicId, fetched.partitionIndex))
+        if (partition === undefined) continue
+        if (fetched.errorCode === ErrorCode.NONE) acquired += this.acquire(partition, fetched, lock, jobs)
+        else failures.push(this.onFetchFailed(partition, fetched, response.nodeEndpoints))
+      }
+    }
+    return { jobs, failures, acquired }
+  }
+
+  private onFetchFailed(partition: Partition, fetched: FetchedPartition, endpoints: ShareFetchResponse['nodeEndpoints']): FetchFailure {
+    const { errorCode, errorMessage } = fetched
+    this.onPartitionError(partition, fetched, endpoints)
+    // The broker has led in an earlier epoch too. Its locks from then are gone, and their offsets may hold other records.
+    if (errorCode === ErrorCode.FENCED_LEADER_EPOCH && this.knowsClaims) {
+      this.detachAll(partition, 'the partition has a new leader epoch')
+      // An outcome in flight also needs a claim before it is sent again.
+      partition.jobs.clear()
+    }
+    return { errorCode, error: brokerError(errorCode, `get jobs of ${partitionName(partition.topic, partition.partition)}`, errorMessage) }
+  }
+
+  private requireRunningAlone(jobs: readonly HeldJob[], range: OffsetRange & Omit<AssignedPartition, 'topic'>): void {
+    const partition = this.partitions.get(partitionName(range.topicId, range.partition))
+    for (const job of jobs) {
+      const isInRange = job.offset >= range.firstOffset && job.offset <= range.lastOffset
+      if (isInRange && job.at === partition) job.alone = 'required'
+    }
+  }
+
+  /** Without the queue, the broker would drop a job that fails, so no job starts. */
+  private passOn(jobs: readonly HeldJob[]): void {
+    const mayStart = !this.queue.isMissing || !this.hasQueueFeatures
+    if (!mayStart) for (const job of jobs) this.finish(job, 'returned')
+    this.hooks.onJobs(this, mayStart ? jobs : [])
   }
 
   /** A partition's error lasts for a whole poll, so the polls are short while one may end soon. */
-  private pace(
-    failures: readonly { readonly error: AdminError; readonly errorCode: number }[],
-    haveAllFailed: boolean,
-    acquired: number,
-  ): void {
+  private pace(failures: readonly FetchFailure[], haveAllFailed: boolean, acquired: number): void {
     const isExpected = (it: { readonly errorCode: number }): boolean => startingCodes.has(it.errorCode) || isRetriable(it.errorCode)
     const failure = failures.find((it) => !isExpected(it)) ?? failures[0]
     this.waitMs = pollMs
@@ -448,41 +503,83 @@ export class ShareSession {
     if (acquired === 0) this.fetchNotBefore = this.clock.mono() + (haveAllFailed ? pauseMs : errorPauseMs.someFailed)
   }
 
-  /** Adds the jobs to `jobs`, and returns the number of acquired offsets. */
-  private acquire(partition: Partition, fetched: FetchedPartition, sentAt: Millis, lockMs: Millis, jobs: HeldJob[]): number {
+  /** Adds the jobs that may start to `jobs`, and returns the number of acquired offsets. */
+  private acquire(partition: Partition, fetched: FetchedPartition, lock: Lock, jobs: HeldJob[]): number {
     if (fetched.acquiredRecords.length === 0) return 0
-    this.setRenewalMs(lockMs)
-    const detached = this.hooks.detached.all()
+    this.setRenewalMs(lock.lockMs)
+    const detachedJobs = this.hooks.detached.all()
     const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
-    const dueTimes = dueTimesField.read(fetched)
-    const waitedUntil = dueTimes && new Map(dueTimes.jobs.map((it) => [it.offset, it.dueAt]))
-    let count = 0
+    const dueTimeOf = dueTimesIn(fetched)
+    const ranges = fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)
     let reported: Error | null = null
-    for (const { firstOffset, lastOffset, deliveryCount } of fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
-      count += lastOffset - firstOffset + 1
+    for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
       for (let offset = firstOffset; offset <= lastOffset; offset += 1) {
         const earlier = partition.jobs.get(offset)
         if (earlier !== undefined) this.lose(earlier, 'the broker has delivered the job again')
-        if (partition.confirmed.has(offset)) continue
         const found = read(offset)
-        const job = new HeldJob(partition, offset, deliveryCount, found instanceof Error ? null : found, sentAt, lockMs)
-        const started = detached.find((it) => it.isAt(partition, offset))
-        const isSame = started?.deliveryCount === deliveryCount && started.record?.leaderEpoch === job.record?.leaderEpoch
-        if (isSame && this.attach(started, sentAt, lockMs)) continue
-        if (started !== undefined) this.hooks.detached.lose(started)
-        job.holder = this.memberId
-        partition.jobs.set(offset, job)
-        this.watchLock(job)
-        if (job.record !== null) job.dueAt = waitedUntil?.get(offset) ?? firstDueTimeOf(job.record, dueTimes?.delayMs ?? 0)
-        if (job.record !== null) jobs.push(job)
-        else this.finish(job, found === null ? 'gap' : 'retried', found)
-        if (!(found instanceof Error) || found === reported) continue
-        reported = found
-        const text = `Cannot read the batch with ${placeOf(job)} (attempt ${deliveryCount}): ${found.message}. Its jobs count as failed.`
-        this.hooks.onError(new OdradekError('CORRUPT_MESSAGE', text, { cause: found }))
+        const detached = jobAt(detachedJobs, partition, offset)
+        const delivery = { offset, deliveryCount, found, detached, isConfirmed: partition.confirmed.has(offset) }
+        const job = this.onDelivery(partition, delivery, lock)
+        if (job === null) continue
+        if (job.record !== null) {
+          job.dueAt = dueTimeOf(job.record)
+          jobs.push(job)
+        }
+        // The offsets of a batch share one error.
+        if (found instanceof Error && found !== reported) {
+          reported = found
+          this.hooks.onError(unreadableBatch(job, found))
+        }
       }
     }
-    return count
+    return offsetCount(ranges)
+  }
+
+  /** Acts by the rule in `delivery.ts`. Returns the offset's new job, if it gets one. */
+  private onDelivery(partition: Partition, delivery: Delivery, lock: Lock): HeldJob | null {
+    const situation = classifyDelivery(delivery)
+    let job: HeldJob
+    switch (situation) {
+      case 'already-finished':
+        return null
+      case 'same-attempt':
+        if (this.continueDetached(delivery, lock)) return null
+        job = this.hold(partition, delivery, lock)
+        break
+      case 'new-attempt':
+        job = this.hold(partition, delivery, lock)
+        break
+      case 'no-record':
+        job = this.hold(partition, delivery, lock)
+        this.finish(job, 'gap', null)
+        break
+      case 'unreadable':
+        job = this.hold(partition, delivery, lock)
+        this.finish(job, 'retried', delivery.found)
+        break
+      default:
+        return unreachable(situation)
+    }
+    assertMayHold(delivery, job)
+    return job
+  }
+
+  /** False if the detached job has ended meanwhile, or the outcome of another delivery of its offset is in flight. */
+  private continueDetached(delivery: Delivery, lock: Lock): boolean {
+    const { detached } = delivery
+    if (detached === undefined) return false
+    assertMayHold(delivery, detached)
+    return this.attach(detached, lock)
+  }
+
+  /** Gives the offset's lock to a new job, which ends the detached one. */
+  private hold(partition: Partition, { offset, deliveryCount, found, detached }: Delivery, { lockedAt, lockMs }: Lock): HeldJob {
+    if (detached !== undefined) this.hooks.detached.lose(detached)
+    const job = new HeldJob(partition, offset, deliveryCount, found instanceof Error ? null : found, lockedAt, lockMs)
+    job.holder = this.memberId
+    partition.jobs.set(offset, job)
+    this.watchLock(job)
+    return job
   }
 
   private onPartitionError(
@@ -663,7 +760,7 @@ export class ShareSession {
   }
 
   /** Returns false if the session cannot take the job: its partition has moved on, a later delivery has replaced it, or it is over. */
-  private attach(job: HeldJob, lockedAt: Millis, lockMs: Millis): boolean {
+  private attach(job: HeldJob, { lockedAt, lockMs }: Lock): boolean {
     const at = this.partitionOf(job)
     if (at?.jobs.has(job.offset) === true) this.hooks.detached.lose(job)
     if (at === undefined || !this.hooks.detached.take(job)) return false
@@ -675,6 +772,31 @@ export class ShareSession {
     this.hooks.onClaimed(this, job)
     return true
   }
+}
+
+function missingIn(all: ReadonlyMap<string, Partition>, other: ReadonlyMap<string, Partition>): Partition[] {
+  return [...all].flatMap(([key, it]) => (other.has(key) ? [] : it))
+}
+
+function jobAt(jobs: readonly HeldJob[], partition: Partition, offset: Offset): HeldJob | undefined {
+  for (const job of jobs) if (job.isAt(partition, offset)) return job
+  return undefined
+}
+
+function acknowledgeErrorOf({ acknowledgeErrorCode, acknowledgeErrorMessage }: FetchedPartition) {
+  return [acknowledgeErrorCode, acknowledgeErrorMessage] as const
+}
+
+/** The broker states the due times of the jobs that have waited for a retry. */
+function dueTimesIn(fetched: FetchedPartition): (record: AcquiredRecord) => Timestamp {
+  const dueTimes = dueTimesField.read(fetched)
+  const waitedUntil = dueTimes && new Map(dueTimes.jobs.map((it) => [it.offset, it.dueAt]))
+  return (record) => waitedUntil?.get(record.offset) ?? firstDueTimeOf(record, dueTimes?.delayMs ?? 0)
+}
+
+function unreadableBatch(job: HeldJob, cause: Error): OdradekError {
+  const text = `Cannot read the batch with ${placeOf(job)} (attempt ${job.deliveryCount}): ${cause.message}. Its jobs count as failed.`
+  return new OdradekError('CORRUPT_MESSAGE', text, { cause })
 }
 
 function claimOf({ at: { topicId, partition }, offset, deliveryCount, record, alone }: HeldJob) {
