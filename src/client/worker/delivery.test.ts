@@ -1,10 +1,11 @@
 /** Builds a log, damages it and the response, and compares the worker's decisions with the records that the log really has. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { OffsetRange } from '../../base/offset-ranges.ts'
 import { Prng } from '../../base/prng.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { AcquiredRecords } from './acquired-records.ts'
-import { assertMayHold, classifyDelivery } from './delivery.ts'
+import { assertMayHold, classifyDelivery, distinctRanges } from './delivery.ts'
 
 const offsetCount = 6
 
@@ -22,6 +23,10 @@ function logOf(leaderEpoch: number): TrueRecord[] {
 function bytesOf({ name, offset, leaderEpoch }: TrueRecord, isCorrupt: boolean): Buffer {
   const batch = buildBatch({ timestamp: 1, baseOffset: offset, leaderEpoch }, [{ value: Buffer.from(name) }])
   return isCorrupt ? Buffer.concat([batch.subarray(0, -4), Buffer.from('oops')]) : batch
+}
+
+function offsetsOf({ firstOffset, lastOffset }: OffsetRange): number[] {
+  return Array.from({ length: lastOffset - firstOffset + 1 }, (_, at) => firstOffset + at)
 }
 
 function randomWorld(prng: Prng) {
@@ -42,8 +47,16 @@ test('no job is archived as a gap, runs after its confirmation, or is finished b
     const prng = new Prng(seed)
     const { before, log, records, readable, sentEnd } = randomWorld(prng)
     const read = new AcquiredRecords({ topic: 'jobs', partition: 0 }).reader(records)
-    for (const earlier of before) {
-      const { offset } = earlier
+    // The ranges can overlap, be reversed, and have any order.
+    const ranges = Array.from({ length: 4 }, () => ({ firstOffset: prng.below(offsetCount), lastOffset: prng.below(offsetCount) }))
+    const offsets = distinctRanges(ranges).flatMap(offsetsOf)
+    assert.deepEqual(
+      offsets,
+      [...new Set(ranges.flatMap(offsetsOf))].toSorted((a, b) => a - b),
+      `seed ${seed}`,
+    )
+    for (const offset of offsets) {
+      const earlier = before[offset] ?? null
       const record = log.find((it) => it.offset === offset)
       // The counts are a peer's, so any value is possible.
       const counts = [-1, 0, 1, 1, 1, 2]
@@ -70,6 +83,12 @@ test('no job is archived as a gap, runs after its confirmation, or is finished b
     }
   }
   assert.deepEqual(situations, new Set(['already-finished', 'same-attempt', 'new-attempt', 'no-record', 'unreadable']))
+})
+
+test('an offset that two ranges name keeps the delivery count of the first', () => {
+  const first = { firstOffset: 0, lastOffset: 1, deliveryCount: 1 }
+  const second = { firstOffset: 1, lastOffset: 2, deliveryCount: 2 }
+  assert.deepEqual(distinctRanges([second, first]), [first, { ...second, firstOffset: 2 }])
 })
 
 test('the assertion notices a job that must not hold the lock', () => {

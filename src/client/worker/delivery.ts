@@ -7,9 +7,11 @@
  * 3. A job that has started in an earlier session takes over the new lock only if it is the same attempt of the same record. Its outcome
  *    therefore finishes no other record, also after an unclean election has reused the offset.
  *
- * That holds for late responses, leader changes, and corrupt or missing batches. In every other case the job runs, possibly again.
+ * That holds for late responses, leader changes, overlapping ranges, and corrupt or missing batches. It does not prevent every repeat: a
+ * job whose outcome was not confirmed may run again.
  */
 import { assert } from '../../base/assert.ts'
+import type { OffsetRange } from '../../base/offset-ranges.ts'
 import type { Epoch } from '../../base/units.ts'
 
 /** With the offset, the leader epoch of its batch identifies a record on every replica. */
@@ -40,6 +42,22 @@ export type DeliverySituation =
   | 'no-record'
   /** A job may exist, so the worker releases the offset as a failed attempt. */
   | 'unreadable'
+
+/**
+ * The acquired ranges of a response, ascending and with each offset once. The batches are read in one pass, so a repeated offset would
+ * seem to have no record.
+ */
+export function distinctRanges<Range extends OffsetRange>(ranges: readonly Range[]): Range[] {
+  const distinct: Range[] = []
+  let next = 0
+  for (const range of ranges.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
+    const firstOffset = Math.max(range.firstOffset, next)
+    if (firstOffset > range.lastOffset) continue
+    distinct.push({ ...range, firstOffset })
+    next = range.lastOffset + 1
+  }
+  return distinct
+}
 
 export function classifyDelivery({ isConfirmed, deliveryCount, found, detached }: DeliveryFacts): DeliverySituation {
   if (isConfirmed) return 'already-finished'

@@ -5,6 +5,7 @@ import { createQueue } from '../../admin/queues/create-queue.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
+import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { claimResultsField } from '../../protocol/share-claims.ts'
@@ -131,6 +132,26 @@ test('a job does not run again if a fetch that began before its confirmation del
   client.work('jobs', { ...options, concurrency: 2 }, () => ((runs += 1), sleep(host, 50)))
   await world.clock.advance(2_000)
   assert.deepEqual([repeats, runs, outcomes()], [1, 1, ['completed']])
+})
+
+test('a job that a response lists twice runs once, and is not acknowledged as a gap', async (t) => {
+  const { world, client, until, outcomes } = await start()
+  await world.run(client.send('jobs', { value: 'second batch' }))
+  const toLeader = Reflect.get(ClusterView.prototype, 'toLeader') as (...args: unknown[]) => Promise<unknown>
+  t.mock.method(ClusterView.prototype, 'toLeader', async function (this: ClusterView, ...args: unknown[]) {
+    const response = await toLeader.apply(this, args)
+    if (!args.includes(clientApis.shareFetch)) return response
+    for (const fetched of (response as ShareFetchResponse).responses.flatMap((it) => it.partitions)) {
+      const repeated = fetched.acquiredRecords.map((it) => ({ ...it, lastOffset: it.firstOffset }))
+      Object.assign(fetched, { acquiredRecords: [...fetched.acquiredRecords, ...repeated] })
+    }
+    return response
+  })
+  const offsets: number[] = []
+  client.work('jobs', { ...options, concurrency: 4 }, (job) => offsets.push(job.offset))
+  await until(() => outcomes().length > 0)
+  await world.clock.advance(500)
+  assert.deepEqual(offsets, [0, 1])
 })
 
 test('a worker takes no other job while one runs alone', async (t) => {

@@ -27,7 +27,7 @@ import {
   resultsOf,
 } from './acknowledgements.ts'
 import { type AcquiredRecord, AcquiredRecords } from './acquired-records.ts'
-import { assertMayHold, classifyDelivery, type DeliveryFacts } from './delivery.ts'
+import { assertMayHold, classifyDelivery, type DeliveryFacts, distinctRanges } from './delivery.ts'
 import type { DetachedJobs, JobHooks } from './detached-jobs.ts'
 import { firstDueTimeOf, HeldJob, lockLost, placeOf } from './held-job.ts'
 import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
@@ -510,7 +510,7 @@ export class ShareSession {
     const detachedJobs = this.hooks.detached.all()
     const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
     const dueTimeOf = dueTimesIn(fetched)
-    const ranges = fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)
+    const ranges = distinctRanges(fetched.acquiredRecords)
     let reported: Error | null = null
     for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
       for (let offset = firstOffset; offset <= lastOffset; offset += 1) {
