@@ -317,7 +317,7 @@ export class HostedSharePartition implements Sleeper {
   }
 
   acknowledge(
-    memberId: string,
+    { memberId, isWorker }: Pick<DeliveryRequest, 'memberId' | 'isWorker'>,
     batches: readonly AcknowledgementBatch[],
     cause: ReleaseCause,
     { errors, failures, delays }: JobReports = {},
@@ -327,7 +327,7 @@ export class HostedSharePartition implements Sleeper {
     const hasNotes = (failures ?? delays) !== undefined && this.key.groupId === this.hosted.topic
     const notes = hasNotes ? { delays, errors: failures, lastAttempts: this.settings.hasTimers ? errors : undefined } : undefined
     const { completed } = core.outcomes
-    const result = core.acknowledge(memberId, batches, this.now(), cause, notes)
+    const result = core.acknowledge(memberId, batches, this.now(), cause, notes, isWorker)
     if (result.kind === 'refused') return result
     this.lastErrors.add(core.takeGivenUp(), errors)
     this.history?.onCompleted(core.outcomes.completed - completed)

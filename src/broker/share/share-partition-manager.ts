@@ -172,8 +172,7 @@ export class SharePartitionManager {
     cause: ReleaseCause,
     reports?: JobReports,
   ): Promise<StateResult> {
-    const outcome =
-      this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause, reports) ?? nothingAcquired
+    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session, batches, cause, reports) ?? nothingAcquired
     const isWritten = outcome instanceof Promise
     if (!isWritten && (await replyTo<Confirmation>((resolve) => this.confirmLeader(hosted, resolve))) !== 'confirmed') return unconfirmed
     const result = await outcome

@@ -30,7 +30,7 @@ async function start() {
   await run(app.client.send('jobs', { value: 'job' }))
   const outcomes = () => app.events.flatMap((it) => (it.type === 'job-settled' ? it.outcome : []))
   const disconnect = () => world.network.addRule({ from: 'app', action: 'reject' })
-  return { ...app, world, until, configure, outcomes, disconnect }
+  return { ...app, open, world, until, configure, outcomes, disconnect }
 }
 
 for (const isDetached of [false, true]) {
@@ -152,6 +152,29 @@ test('a job that a response lists twice runs once, and is not acknowledged as a 
   await until(() => outcomes().length > 0)
   await world.clock.advance(500)
   assert.deepEqual(offsets, [0, 1])
+})
+
+test('a late completion is not confirmed after another worker has put the job off', async (t) => {
+  const { client, host, events, open, until, outcomes } = await start()
+  const other = await open({ place: 'other' })
+  const toLeader = Reflect.get(ClusterView.prototype, 'toLeader') as (...args: unknown[]) => Promise<unknown>
+  let hasRun = false
+  let isDelayed = false
+  t.mock.method(ClusterView.prototype, 'toLeader', async function (this: ClusterView, ...args: unknown[]) {
+    if (!isDelayed && args.includes(clientApis.shareAcknowledge)) {
+      isDelayed = true
+      await sleep(host, 2 * lockMs)
+    }
+    return toLeader.apply(this, args)
+  })
+  client.work('jobs', options, () => (hasRun = true))
+  await until(() => hasRun)
+  other.client.work('jobs', options, () => {
+    throw new RetryJob({ after: '1h' })
+  })
+  await until(() => outcomes().length > 0)
+  const settled = [...other.events, ...events].flatMap((it) => (it.type === 'job-settled' ? `${it.outcome} ${it.confirmed}` : []))
+  assert.deepEqual(settled, ['delayed true', 'completed false'])
 })
 
 test('a worker takes no other job while one runs alone', async (t) => {

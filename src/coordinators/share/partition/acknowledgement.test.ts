@@ -43,8 +43,8 @@ class Leader {
     for (const [offset, history] of histories.entries()) if (history === 'finishing') this.acknowledge([batch(offset, offset, ACCEPT)])
   }
 
-  acknowledge(batches: readonly AcknowledgementBatch[]) {
-    return this.partition.acknowledge('me', batches, 0)
+  acknowledge(batches: readonly AcknowledgementBatch[], isWorker = false) {
+    return this.partition.acknowledge('me', batches, 0, 'failed', undefined, isWorker)
   }
 
   commit(): void {
@@ -110,13 +110,15 @@ test('an acknowledgement changes exactly the records that its member holds, and 
     const renewEnabled = prng.chance(0.8)
     const leader = new Leader(histories, renewEnabled)
     const { wishes, batches } = randomRequest(prng, histories.length)
-    const isIgnored = (offset: number) => offset < histories.length && histories.slice(0, offset + 1).every((it) => it === 'finished')
+    const isWorker = prng.chance(0.3)
+    const isIgnored = (offset: number) =>
+      !isWorker && offset < histories.length && histories.slice(0, offset + 1).every((it) => it === 'finished')
     const changes = [...wishes].filter(([offset]) => !isIgnored(offset))
     const label = `seed ${seed}`
 
     const locksBefore = leader.locks()
     const expectRefusal = (request: readonly AcknowledgementBatch[]): void => {
-      const result = leader.acknowledge(request)
+      const result = leader.acknowledge(request, isWorker)
       assert.ok(result.kind === 'refused', label)
       assert.deepEqual(leader.locks(), locksBefore, label)
       messages.add(result.errorMessage.replaceAll(/\d+/g, 'N'))
@@ -134,7 +136,7 @@ test('an acknowledgement changes exactly the records that its member holds, and 
       continue
     }
 
-    const result = leader.acknowledge(batches)
+    const result = leader.acknowledge(batches, isWorker)
     assert.notEqual(result.kind, 'refused', label)
     const ended = changes.filter(([, type]) => type !== RENEW).map(([offset]) => `me ${offset}`)
     assert.deepEqual(
@@ -194,6 +196,20 @@ test('a late acceptance is refused until the completion is stored, and then igno
   assert.equal(leader.acknowledge([batch(0, 0, ACCEPT)]).kind, 'refused')
   leader.commit()
   assert.equal(leader.acknowledge([batch(0, 0, ACCEPT)]).kind, 'done')
+})
+
+test("a worker's late acceptance is refused after its job has been copied for another attempt", () => {
+  const leader = new Leader(['delayed'])
+  leader.partition.reconfigure({ ...settings, copiesBackoffs: true }, 0)
+  assert.equal(leader.partition.takeCopies(1).length, 1)
+  leader.partition.onCopied([0], 'stored', 0)
+  leader.commit()
+  assert.equal(leader.partition.startOffset, 1)
+  assert.deepEqual(leader.acknowledge([batch(0, 0, ACCEPT)], true), {
+    kind: 'refused',
+    errorCode: INVALID_RECORD_STATE,
+    errorMessage: 'The member does not hold offset 0. Its lock may have expired.',
+  })
 })
 
 test("a note about another member's record changes nothing", () => {

@@ -6,6 +6,8 @@
  *
  * There is one exception to the refusal. As in Kafka, offsets below the start offset are ignored, so the request can succeed although the
  * member has lost their locks. Those offsets are stored as complete and are never delivered again, but their outcome may be another one.
+ * The exception does not apply to the client's worker. It promises that a confirmed job never runs again, and a record is also complete
+ * when its job has been copied to the timer topic for another attempt.
  */
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type InFlightRecords, sizeOf } from './in-flight-records.ts'
@@ -13,6 +15,8 @@ import { type AcknowledgementBatch, type AcknowledgeResult, AcknowledgeType, typ
 
 export interface AcknowledgementFacts {
   readonly memberId: string
+  /** The member is the client's worker. */
+  readonly isWorker: boolean
   /** The share coordinator has refused this leader's writes for good. */
   readonly isFenced: boolean
   /** The first offset that is not stored as complete. A completion whose write is pending does not move it. */
@@ -72,6 +76,8 @@ function checkForm(batch: AcknowledgementBatch, previousLastOffset: number): Ref
 function checkLocks(facts: AcknowledgementFacts, batch: AcknowledgementBatch, previousLastOffset: number): Refusal | null {
   const { startOffset, records } = facts
   const { firstOffset, lastOffset } = batch
+  // The start offset passes no lock, so the member has lost every offset below it.
+  if (facts.isWorker && firstOffset < startOffset) return { kind: 'not-held', offset: firstOffset }
   if (lastOffset < startOffset) return null
 
   // The member holds neither of these. They differ from `not-held` only in Kafka's error.

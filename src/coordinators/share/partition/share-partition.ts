@@ -306,10 +306,11 @@ export class SharePartition {
     now: number,
     cause: ReleaseCause = 'failed',
     notes?: ReleaseNotes,
+    isWorker = false,
   ): AcknowledgeResult {
     const { records, startOffset, isFenced } = this
     const { renewEnabled } = this.settings
-    const situation = classifyAcknowledgement({ memberId, isFenced, startOffset, records, renewEnabled }, batches)
+    const situation = classifyAcknowledgement({ memberId, isWorker, isFenced, startOffset, records, renewEnabled }, batches)
     if (situation.kind !== 'held') return refusalOf(situation)
 
     if (notes !== undefined) this.isolateNoted(notes)
