@@ -3,13 +3,23 @@ import { assert, unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AddOffsetsCommand, AddPartitionsCommand, EndTxnCommand, InitProducerIdCommand, ProducerCommand } from './commands.ts'
 import type { TransactionsDeps } from './deps.ts'
-import { bumpsEpoch, fenceProducer } from './end-txn.ts'
-import { isPrepared, type MoveState, newMetadata, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, noMove, type TransactionMetadata } from './metadata.ts'
+import { bumpsEpoch, decision, fenceProducer } from './end-txn.ts'
+import {
+  isPrepared,
+  type MoveState,
+  newMetadata,
+  NO_PRODUCER_EPOCH,
+  NO_PRODUCER_ID,
+  noMove,
+  type TransactionMetadata,
+  transition,
+} from './metadata.ts'
 import {
   awaitsProducer,
   beginsNextTransaction,
   type EndCommand,
   endingOf,
+  isCurrentProducer,
   isEndCommand,
   remoteOf,
   standingOf,
@@ -106,6 +116,8 @@ function endMovedTransaction(deps: TransactionsDeps, current: Current, command: 
 function adopt(deps: TransactionsDeps, current: Current, command: EndCommand, id: 'new-id' | 'same-id'): Outcome {
   if (current !== undefined && isPrepared(current)) return waitForMarkers
   if (current?.state === 'Ongoing') {
+    // The producer aborts its own transaction. A higher epoch would fence it, here and in the partitions.
+    if (isCurrentProducer(current, command)) return { metadata: transition(current, deps.wallTime(), decision(false)), reply: null }
     const aborting = fenceProducer(deps, current)
     return aborting === null ? rejected(command, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) : { metadata: aborting, reply: null }
   }

@@ -8,7 +8,7 @@ import type { ProducerCommand } from './commands.ts'
 import { add, addOffsets, Coordinator, end, init, noProducer, type Producer, summary } from './fixture.test.ts'
 import { type MoveState, newMetadata, noMove, stateNames, type TransactionMetadata } from './metadata.ts'
 import { addsAndCommitsNothing } from './moved-producers.ts'
-import { endingOf, type Standing, standingOf } from './moved-transaction.ts'
+import { endingOf, remoteOf, type Standing, standingOf } from './moved-transaction.ts'
 import { transactionRecord } from './records.ts'
 
 const stateOf = ({ log }: Coordinator): TransactionMetadata | undefined => log.at(-1)?.metadata ?? undefined
@@ -31,9 +31,8 @@ class Sites {
   private ranges = 0
   /** The source's transactional id has been copied since the last producer started. */
   private isCopied = false
-  private isArriving = false
-  /** The application has sent nothing since the last switch. */
-  private isIdle = false
+  /** The copy on the active site lacks the producer's id, so a successor cannot name it as replaced. */
+  private isUnknown = false
   private producer = noProducer
   private zombies: Producer[] = []
   private writeCount = 0
@@ -41,8 +40,9 @@ class Sites {
   private writes: number[] = []
   /** The application must repeat its commit until it has a response. */
   private phase: 'writing' | 'committing' | 'aborting' = 'writing'
-  /** A failover has come between the commit and its response. */
+  /** A failover, or a promotion and its failback, has come between the commit and its response. */
   private isExempt = false
+  private switchesAtCommit = 0
   private readonly visible = new Set<number>()
   private readonly aborted: number[] = []
   private commits = 0
@@ -112,18 +112,11 @@ class Sites {
   }
 
   private switchSites(wasPromoted: boolean): void {
-    // A producer that has used this site since the last switch is adopted, and the link copies that, before the next switch.
-    if (this.isArriving) {
-      this.finish()
-      this.copy(false)
-      for (let left = this.random.below(4); left > 0; left -= 1) this.runApplication(true)
-    }
     if (wasPromoted) this.drain()
-    else if (this.phase === 'committing') this.isExempt = true
+    if (this.phase === 'committing' && (!wasPromoted || this.switches > this.switchesAtCommit)) this.isExempt = true
     if (!this.isCopied) this.zombies = []
+    this.isUnknown = remoteOf(stateOf(this.standby))?.producerId !== this.producer.producerId
     this.switches += 1
-    this.isArriving = this.writes.length > 0
-    this.isIdle = true
     ;[this.active, this.standby] = [this.standby, this.active]
     this.configure(this.active, { hasMirrors: false, switchNumber: this.switches, wasPromoted })
     this.link()
@@ -149,7 +142,8 @@ class Sites {
   }
 
   private restartApplication(): void {
-    if (this.producer !== noProducer) this.zombies.push(this.producer)
+    if (this.isUnknown) this.zombies = []
+    else if (this.producer !== noProducer) this.zombies.push(this.producer)
     const { error, next } = this.send(init())
     assert.equal(error, 'NONE')
     this.producer = next
@@ -161,6 +155,7 @@ class Sites {
     this.writes = []
     this.phase = 'writing'
     this.isExempt = false
+    this.isUnknown = false
   }
 
   /** A zombie can do nothing that disturbs its successor, which `runApplication` would notice. */
@@ -172,9 +167,10 @@ class Sites {
   }
 
   private runApplication(losesResponse: boolean): void {
-    if (this.isIdle) this.isArriving = true
-    this.isIdle = false
-    if (this.phase === 'writing' && this.writes.length > 0 && this.random.chance(0.6)) this.phase = 'committing'
+    if (this.phase === 'writing' && this.writes.length > 0 && this.random.chance(0.6)) {
+      this.phase = 'committing'
+      this.switchesAtCommit = this.switches
+    }
     if (this.phase === 'writing') this.write()
     else if (this.phase === 'committing') this.commit(losesResponse)
     else this.abort(losesResponse)
@@ -214,6 +210,8 @@ class Sites {
     const checked = { ...command, isProducerIdFree: this.version === 1 || this.random.chance(0.5) }
     const { error, next } = first.error === 'UNKNOWN_PRODUCER_ID' ? this.send(checked) : first
     if (losesResponse) return
+    // The producer has returned to the site that completed the commit.
+    if (error === 'INVALID_TXN_STATE' && this.isExempt) return this.restartApplication()
     assert.equal(error, 'NONE')
     if (!this.isExempt) this.aborted.push(...this.writes)
     const bumped = this.version === 3 ? this.send(init(next)) : { error, next }
@@ -225,7 +223,7 @@ class Sites {
 
 test('across any switches, a transaction is visible in full or not at all, as its producer was told, and the producer continues', () => {
   const seen = new Set<string>()
-  for (let seed = 1; seed <= 200; seed += 1) {
+  for (let seed = 1; seed <= 400; seed += 1) {
     try {
       const sites = new Sites(seed, seen)
       for (let step = 0; step < 40; step += 1) sites.step()
@@ -282,12 +280,14 @@ const standings: Record<string, [Site, TransactionMetadata | undefined, Producer
   'its earlier epoch': [afterFailover, stored(copied()), at(remoteId, 2), 'zombie'],
   'another id of its range': [afterFailover, stored(copied()), at(producerIdRangeSize, 0), 'moved'],
   'an id of an earlier range': [afterFailover, stored(copied()), at(7, 3), 'zombie'],
-  'the producer that has stayed': [afterFailover, stored(copied()), at(localId, 2), 'local'],
+  'the producer of a transactional id that only this site has': [afterFailover, stored(null), at(localId, 2), 'local'],
+  'the producer of a transactional id that both sites have': [afterFailover, stored(copied()), at(localId, 2), 'moved'],
+  'an earlier epoch of that producer': [afterFailover, stored(copied()), at(localId, 1), 'local'],
   'the producer that the other site has replaced': [afterFailover, stored(copied({ replacedProducerId: localId })), at(localId, 2), 'zombie'],
   'an interrupted producer that returns': [afterFailover, stored(interrupted), at(localId, 2), 'moved'],
   'a higher epoch of the local id': [afterFailover, stored(null), at(localId, 3), 'moved'],
   'an id and epoch that both sites have': [afterFailover, stored(sharedId), at(localId, 2), 'moved'],
-  'a shared id below the copied epoch': [afterFailover, stored(copied(at(localId, 5))), at(localId, 2), 'local'],
+  'a shared id below the copied epoch': [afterFailover, stored(copied(at(localId, 5))), at(localId, 2), 'moved'],
   'a producer with its next id': [afterFailover, stored(null, rotated), at(8, 0), 'local'],
   'a producer with its exhausted id': [afterFailover, stored(claim, rotated), at(7, lastEpoch), 'local'],
   'an earlier epoch of the exhausted id': [afterFailover, stored(claim, rotated), at(7, 5), 'zombie'],
@@ -348,6 +348,18 @@ test('a moved producer waits for the markers of the local one', () => {
   assert.equal(summary(replies[0]), adopted)
 })
 
+test('a producer that may have returned aborts the transaction that is open here, and keeps its epoch', () => {
+  const coordinator = coordinatorWith(afterFailover, stored(copied(), ongoing))
+  const producer = at(localId, 2)
+  assert.equal(coordinator.call(end(producer, true, 1)), mustAbort)
+  const replies = coordinator.submit(end(producer, false, 1))
+  assert.equal(coordinator.writeMarkers()[0]?.committed, false)
+  assert.equal(summary(replies[0]), 'NONE')
+  assert.equal(coordinator.call(add(producer, [1], 1)), 'NONE')
+  assert.equal(coordinator.call(end(producer, true, 1)), 'NONE')
+  assert.deepEqual(new Set(coordinator.log.map((it) => it.metadata?.producerEpoch)), new Set([2]))
+})
+
 test('a producer retries before the switch, during a redirect, and while the broker has no producer id', () => {
   const command = init(at(remoteId, 4))
   assert.equal(coordinatorWith(beforeSwitch, stored(copied())).call(command), 'COORDINATOR_NOT_AVAILABLE')
@@ -405,7 +417,7 @@ test('a new producer claims the transactional id, and an epoch bump does not', (
   assert.deepEqual(moveAfter(beforeSwitch, stored({ ...copied(), ...interrupted })), { ...noMove, ...copied() })
   assert.deepEqual(moveAfter(afterFailover, stored(copied())), { ...noMove, ...claim, replacedProducerId: remoteId })
   assert.deepEqual(moveAfter(afterFailover, stored(null)), { ...noMove, ...claim })
-  assert.deepEqual(moveAfter(afterFailover, stored(copied()), at(localId, 2)), { ...noMove, ...copied() })
+  assert.deepEqual(moveAfter(afterFailover, stored({}), at(localId, 2)), noMove)
   assert.deepEqual(moveAfter(afterFailover, stored(null, { producerId: 7 })), { ...noMove, ...claim, retiredProducerId: 7 })
 })
 

@@ -7,10 +7,11 @@
 // id after a switch fences the others. This holds through failovers, promotions, cancelled promotions, failbacks and lost responses.
 //
 // Beyond it:
-//  - After a failover, a commit whose response was lost is refused, although the source may have completed it.
+//  - A commit whose response was lost is refused, although it may have completed: after a failover, and if the producer has this site's
+//    own id and epoch, the other site has its transactional id too, and the final copy does not show the commit.
 //  - Until its successor arrives, a replaced producer is fenced only if the link's copy shows it. A copy names one replaced id.
-//  - A producer that has this site's own id and epoch passes for the local one, unless the link's copy has that id too. kafkajs keeps its
-//    id, so the link must copy its adoption before a failback.
+//  - If this site has no copy of the transactional id, a producer with this site's own id and epoch passes for the local one. kafkajs keeps
+//    both on the other site, so its transaction can commit in part if it returns before the link has copied that transactional id once.
 import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import type { Site } from '../../metadata/site.ts'
 import type { Owner } from '../../protocol/messages/move-transactions.ts'
@@ -38,7 +39,7 @@ export interface MoveFacts {
 export type Standing =
   /** Kafka's rules apply. They may still fence the producer. */
   | 'local'
-  /** The producer comes from the other site, or a promotion has aborted its transaction here. It must abort. */
+  /** The producer may come from the other site, or a promotion has aborted its transaction here. It must abort. */
   | 'moved'
   /** The producer has been adopted under a new id, and repeats that request because it has missed the response. */
   | 'adopted'
@@ -80,7 +81,7 @@ export function awaitsProducer(site: Site, { move = noMove }: TransactionMetadat
 
 /** The other site's producer is expected. */
 function standingBeforeClaim(current: TransactionMetadata, request: ProducerRequest): Standing {
-  if (hasStayed(current, request)) return 'local'
+  if (isFromThisSite(current, request)) return mayHaveReturned(current, request) ? 'moved' : 'local'
   return isReplacedRemotely(current, request) ? 'zombie' : 'moved'
 }
 
@@ -93,8 +94,17 @@ function standingAfterClaim(site: Site, current: TransactionMetadata, request: P
   return expectsSwitch ? 'early' : 'zombie'
 }
 
-/** Whether the request is from the producer that this site had before the switch, and that has not been on the other site. */
-function hasStayed(current: TransactionMetadata, request: ProducerRequest): boolean {
+/** A producer can keep its id and epoch on the other site, and the copy can be too old to show that it has been there. */
+function mayHaveReturned(current: TransactionMetadata, request: ProducerRequest): boolean {
+  return remoteOf(current) !== null && isCurrentProducer(current, request)
+}
+
+export function isCurrentProducer(current: TransactionMetadata, request: ProducerRequest): boolean {
+  return request.producerId === current.producerId && request.producerEpoch === current.producerEpoch
+}
+
+/** Whether the request is from a producer that this site had before the switch, and nothing shows that it has left. */
+function isFromThisSite(current: TransactionMetadata, request: ProducerRequest): boolean {
   const remote = remoteOf(current)
   if (request.producerId === remote?.replacedProducerId) return false
   if (request.producerId !== current.producerId) return isRotating(current, request)
