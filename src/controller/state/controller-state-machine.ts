@@ -23,6 +23,7 @@ import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
+import { changesMinIsr } from './configs/min-isr.ts'
 import { expectedRecords } from './expected-records.ts'
 import { alterMirror } from './mirrors/alter-mirror.ts'
 import { updateMirrorTopics } from './mirrors/update-mirror-topics.ts'
@@ -32,7 +33,7 @@ import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partition
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
 import { UnconfirmedTransfers } from './partitions/unconfirmed-transfers.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
-import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
+import { alterPartitionReassignments, completeReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { recoverMetadata } from './recovery/recover-metadata.ts'
 import { ReplicaRepair } from './repair/replica-repair.ts'
 import { failedReply, notController } from './replies.ts'
@@ -112,6 +113,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private hasInactiveIsrMembers = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
+  private nextCompletionRound: Millis = NEVER
 
   /** Builds the response to a command when this node is not the active controller. */
   static readonly refuse = notController
@@ -186,6 +188,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.drain?.maybeSchedule(now)
     const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
     this.transfers.onDecided(this.state, now, command, out)
+    if (this.state.index.reassigning.size > 0 && changesMinIsr(out)) this.nextCompletionRound = now
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
 
@@ -294,6 +297,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.transfers.nextRoundAt,
       this.nextRebalance,
       this.nextUncleanRound,
+      this.nextCompletionRound,
       this.recovery.nextRoundAt,
       this.repair?.nextRoundAt ?? NEVER,
     )
@@ -338,6 +342,9 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.repair.runRound(now, out)
     } else if (this.transfers.nextRoundAt <= now) {
       this.transfers.runRound(this.state, now, out)
+    } else if (this.nextCompletionRound <= now) {
+      const more = completeReassignments(this.state, out)
+      this.nextCompletionRound = more ? now : NEVER
     } else if (this.nextRebalance <= now) {
       const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs

@@ -43,6 +43,10 @@ export function clearElr(state: ControllerState, { type, name }: ConfigResource,
     })
 }
 
+export function changesMinIsr({ records }: RecordBatch): boolean {
+  return records.some((it) => it.type === 'config' && it.message.name === MIN_ISR)
+}
+
 function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
   return partitions.flatMap((it) => (it !== undefined && (hasElr(it) || !isEmptyLastIsr(it.lastIsr)) ? [it] : []))
 }

@@ -5,8 +5,8 @@ import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
-import { recordsPerRequestMax } from '../settings.ts'
-import { changeContext, type ControllerState, type RecordBatch, topicRules, uncleanElectionAllowed } from '../state.ts'
+import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
+import { changeContext, type ControllerState, partitionsAt, type RecordBatch, topicRules, uncleanElectionAllowed } from '../state.ts'
 import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
@@ -122,6 +122,20 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
 function awaitsOnlyLeader(state: ControllerState, topic: TopicImage, partition: PartitionImage): boolean {
   if (partition.addingReplicas.length > 0 || !partition.removingReplicas.includes(partition.leader)) return false
   return partitionChange(partition, {}, changeContext(state, topic, partition))?.removingReplicas?.length === 0
+}
+
+/**
+ * Completes the reassignments that have waited for a higher `min.insync.replicas`. With dead replicas, their partitions may never change
+ * again. Returns true if it needs another round.
+ */
+export function completeReassignments(state: ControllerState, out: RecordBatch): boolean {
+  for (const { topic, partition } of partitionsAt(state, state.index.reassigning.all())) {
+    if (out.size >= electionsPerRoundMax) return true
+    const awaitsLeader = state.transferReadiness.has(partition.leader)
+    const draft = partitionChange(partition, { awaitsLeader }, changeContext(state, topic, partition))
+    if (draft?.removingReplicas?.length === 0) out.add('partitionChange', draft)
+  }
+  return false
 }
 
 /** ListPartitionReassignments (46) v0. Null topics select all ongoing reassignments. */

@@ -174,6 +174,24 @@ test('a repair that min ISR keeps from completing replaces the next lost replica
   assert.equal(cluster.first, '(1,4,5)')
 })
 
+test('a move that waits for min ISR completes when the setting is lowered', () => {
+  const lowered = (cluster: Cluster, value: string): string => {
+    const configs = [{ name: 'min.insync.replicas', value, configOperation: 0 }]
+    const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
+    cluster.controller.call('incrementalAlterConfigs', { resources, validateOnly: false })
+    return cluster.pass(1_000).first
+  }
+  const repaired = new Cluster(4, ['123'], { minIsr: 3 }).kill(2, 3)
+  repaired.set('repair.max.missing.percent', 50)
+  repaired.runToEnd()
+  assert.deepEqual([repaired.first, repaired.blocked], ['(1,4,3,2) +4 -2', 'no-broker'])
+  assert.equal(lowered(repaired, '2'), '(1,4,3)')
+
+  const shrunk = new Cluster(3, ['123'], { minIsr: 3 }).kill(2, 3).reassign([1, 2])
+  assert.equal(lowered(shrunk, '2'), '(1,2,3) + -3')
+  assert.equal(lowered(shrunk, '1'), '(1,2)')
+})
+
 test('a repair respects racks and hosts, and waits for a restarting broker in the right rack', () => {
   const racks = new Cluster(6, ['123'], { racks: 'abcabc' })
   racks.controller.createTopic('other', [[4, 5, 6]])
