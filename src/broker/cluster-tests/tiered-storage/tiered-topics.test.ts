@@ -182,6 +182,8 @@ test('the next broker takes over, and keeps the stored offsets of a coordinator 
   ]
   await ask(world, 2, apis.incrementalAlterConfigs, { resources, validateOnly: false })
   await world.until(() => stored()?.configs.some((it) => it.name === 'segment.ms') === true, 15_000)
+  // A deletion takes two readings.
+  await world.clock.advance(2000)
   assert.equal(stored()?.groupOffsets[0]?.offset, 7)
   await world.run(deleteTopic(world.admin(), { name: 't', id }))
   await world.until(() => stored() === null, 7000)
