@@ -342,7 +342,15 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.repair.runRound(now, out)
     } else if (this.transfers.nextRoundAt <= now) {
       this.transfers.runRound(this.state, now, out)
-    } else if (this.nextCompletionRound <= now) {
+    } else {
+      this.runPartitionRound(now, out)
+    }
+    sessions.onBatch(now, out.size)
+    return { records: out.records, replies: [] }
+  }
+
+  private runPartitionRound(now: Millis, out: RecordBatch): void {
+    if (this.nextCompletionRound <= now) {
       const more = completeReassignments(this.state, out)
       this.nextCompletionRound = more ? now : NEVER
     } else if (this.nextRebalance <= now) {
@@ -352,8 +360,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       const more = electUncleanLeaders(this.state, out)
       this.nextUncleanRound = more ? now : now + this.state.settings.uncleanElectionIntervalMs
     }
-    sessions.onBatch(now, out.size)
-    return { records: out.records, replies: [] }
   }
 
   private fenceSilent(id: NodeId, out: RecordBatch): void {
