@@ -287,6 +287,7 @@ const standings: Record<string, [Site, TransactionMetadata | undefined, Producer
   'an interrupted producer that returns': [afterFailover, stored(interrupted), at(localId, 2), 'moved'],
   'a higher epoch of the local id': [afterFailover, stored(null), at(localId, 3), 'moved'],
   'an id and epoch that both sites have': [afterFailover, stored(sharedId), at(localId, 2), 'moved'],
+  'a shared id below the local epoch': [afterFailover, stored(copied(at(localId, 1))), at(localId, 1), 'moved'],
   'a shared id below the copied epoch': [afterFailover, stored(copied(at(localId, 5))), at(localId, 2), 'moved'],
   'a producer with its next id': [afterFailover, stored(null, rotated), at(8, 0), 'local'],
   'a producer with its exhausted id': [afterFailover, stored(claim, rotated), at(7, lastEpoch), 'local'],
@@ -346,6 +347,12 @@ test('a moved producer waits for the markers of the local one', () => {
   const replies = coordinator.submit(init(at(remoteId, 4)))
   assert.equal(coordinator.writeMarkers()[0]?.committed, false)
   assert.equal(summary(replies[0]), adopted)
+})
+
+test('a moved producer with the same epoch and another id fences the local one', () => {
+  const coordinator = coordinatorWith(afterFailover, stored(copied(at(remoteId, 2)), ongoing))
+  coordinator.submit(init(at(remoteId, 2)))
+  assert.equal(coordinator.trace().at(-1), `PrepareAbort ${localId}:3`)
 })
 
 test('a producer that may have returned aborts the transaction that is open here, and keeps its epoch', () => {
