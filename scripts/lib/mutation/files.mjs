@@ -51,6 +51,8 @@ export const testsByFile = {
   'src/admin/backup/key-choice.ts': ['src/admin/backup/key-choice.test.ts'],
 
   // Which backups are kept or restored
+  'src/admin/backup/retention.ts': ['src/admin/backup/retention.test.ts', 'src/admin/backup/prune-choice.test.ts'],
+  'src/admin/backup/prune-choice.ts': ['src/admin/backup/prune-choice.test.ts'],
 
   // What creating a queue changes
   'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],

@@ -1,4 +1,5 @@
-// Removes backups, and then the objects that nothing needs. It takes no lock; run.ts describes the other half of the protocol.
+// Removes the backups that prune-choice.ts selects, and then the objects that nothing needs. It takes no lock; run.ts describes the other
+// half of the protocol.
 //
 // An object is deleted only if it was listed before a stable reading of the catalog, in which no manifest and no run needs it. A run that
 // starts later can find earlier objects only through the manifests and runs of that reading.
@@ -8,15 +9,15 @@ import type { Millis, Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { catalogFolder, catalogKey, damageMarkKey, runOfObject, startOf } from './keys.ts'
 import { checkListed, readRuns } from './list.ts'
-import { type BackupSummary, type LastCopy, objectsOf } from './manifest.ts'
+import { type BackupSummary, type Manifest, objectsOf } from './manifest.ts'
+import { choosePrune, type LostCopy, type PruneFacts, type Removal } from './prune-choice.ts'
+import { keepWarnings } from './prune-warnings.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
-import { applyRetention, type BackupChecks, type CopyState, hasRetention, type Retention } from './retention.ts'
+import { type CopyState, type Defect, hasRetention, type Retention, type StoredBackup } from './retention.ts'
 import { overlookedLosses, readBackups } from './series.ts'
-import { type ReadingOptions, readTopicIndex, type TopicIndex } from './topic-copies.ts'
+import { type ReadingOptions, readTopicIndex } from './topic-copies.ts'
 
 const dayMs: Millis = 24 * 3_600_000
-/** An inactive run is abandoned after a day, or after this time if a later run can continue it. Fencing a live run only fails that run. */
-const resumableRunKeptMs: Millis = 7 * dayMs
 const fencedRunKeptMs: Millis = 30 * dayMs
 const readingsMax = 5
 const readingPauseMs: Millis = 1_000
@@ -34,7 +35,7 @@ export interface PrunePlan {
   readonly kept: readonly string[]
   readonly abandonedRuns: readonly string[]
   /** The topics of which no usable copy remains. */
-  readonly lastCopies: readonly (LastCopy & Pick<BackupSummary, 'clusterId'>)[]
+  readonly lastCopies: readonly LostCopy[]
   /** The objects to delete. */
   readonly objectCount: number
   readonly sizeBytes: number
@@ -45,9 +46,6 @@ export interface PrunePlan {
 
 type Choice = Pick<PrunePlan, 'removed' | 'kept' | 'abandonedRuns' | 'lastCopies' | 'warnings'>
 
-/** Manifests never change, so the execution of a plan reads them again only if the location has other backups by then. */
-const indexes = new WeakMap<PrunePlan['lastCopies'], TopicIndex>()
-
 /** Changes nothing. */
 export async function planPrune(store: ObjectStore, deps: BackupDeps, options: PruneOptions = {}): Promise<PrunePlan> {
   const repository = new Repository(store, deps)
@@ -57,7 +55,7 @@ export async function planPrune(store: ObjectStore, deps: BackupDeps, options: P
   if (!(keepWithinMs >= 0)) throw new AdminError('INVALID_ARGUMENT', 'The time for which backups are kept must not be negative.')
   const catalog = await repository.catalog()
   checkListed(repository, [...catalog.manifest.keys(), ...catalog.run.keys()], ids)
-  const choice = await choose(repository, catalog, options)
+  const choice = await choose(repository, catalog, options, null)
   const garbage = await findGarbage(repository, catalog, new Set(choice.removed), new Set(choice.abandonedRuns), options)
   return { options, ...choice, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
@@ -74,99 +72,68 @@ export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: P
   return { ...choice, options: plan.options, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
 
-async function choose(
+async function choose(repository: Repository, catalog: Catalog, options: PruneOptions, confirmed: Removal | null): Promise<Choice> {
+  const facts = await readFacts(repository, catalog, options, confirmed)
+  const { keeps, ...choice } = choosePrune(facts)
+  return { ...choice, warnings: keepWarnings(keeps, facts) }
+}
+
+/** An execution reads everything again, because a backup may have been removed or damaged while the user read the plan. */
+async function readFacts(
   repository: Repository,
   catalog: Catalog,
-  { ids = [], onReading, ...retention }: PruneOptions,
-  plan?: PrunePlan,
-): Promise<Choice> {
+  { ids: namedIds = [], onReading, ...retention }: PruneOptions,
+  confirmed: Removal | null,
+): Promise<PruneFacts> {
   const now = repository.deps.ports.clock.wall()
-  const removed = new Set(ids)
-  const warnings: string[] = []
-  const { backups } = hasRetention(retention) || ids.length > 0 ? await readBackups(repository, catalog) : { backups: [] }
-  const byId = new Map(backups.map((it) => [it.id, it]))
-  const known = plan && indexes.get(plan.lastCopies)
-  const index = known && sameList(known.backupIds, [...byId.keys()]) ? known : await readTopicIndex(repository, backups, { onReading })
-  const checks = checksOf(repository, catalog, await repository.storedObjects(backups.length > 0 ? undefined : []), now)
-  if (hasRetention(retention)) {
-    const candidates = backups.filter((it) => !removed.has(it.id))
-    const result = await applyRetention(candidates, index, retention, now, checks)
-    for (const { id } of candidates) if (!result.kept.has(id)) removed.add(id)
-    // A manifest that is not corrupt may become readable again, and may hold a last copy.
-    for (const { id, code, message } of index.unreadable)
-      if (code !== 'CORRUPT_MESSAGE' && !ids.includes(id) && removed.delete(id))
-        warnings.push(`Backup ${id} stays, because its topics are unknown. ${message}`)
-    warnings.push(...result.warnings)
-    for (const { id, reason } of await overlookedLosses(repository, candidates))
-      if (removed.delete(id))
-        warnings.push(`Backup ${id} stays. A later good backup cannot replace it, because ${reason}. If that is intended, prune it by id.`)
+  const mayRemoveBackups = hasRetention(retention) || namedIds.length > 0
+  const summaries = mayRemoveBackups ? (await readBackups(repository, catalog)).backups : []
+  const { flaws, topics, excluded, unreadable } = await readContents(repository, summaries, { onReading })
+  const unreadableIds = new Set(unreadable.map((it) => it.id))
+  const defectOf = ({ id, cutAt }: BackupSummary): Defect | null => {
+    // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
+    if (catalog.reused.has(id) && cutAt >= now - fencedRunKeptMs) return 'unfinished'
+    if (unreadableIds.has(id)) return 'damaged'
+    return flaws.has(id) ? null : 'removed'
   }
-  for (const id of removed) if (plan?.removed.includes(id) === false) removed.delete(id)
-  const lastCopies: PrunePlan['lastCopies'][number][] = []
-  for (const { name, topicId, clusterId, copies } of index.topics) {
-    const copyIds = copies.ids()
-    const lastUsable = async (some: readonly string[]): Promise<string | undefined> => {
-      for (const it of some.flatMap((id) => byId.get(id) ?? []).reverse()) if ((await checks.stateOf(it, name)) !== 'doubtful') return it.id
-      return undefined
-    }
-    const [going, staying] = [copyIds.filter((it) => removed.has(it)), copyIds.filter((it) => !removed.has(it))]
-    if (going.length === 0 || (await lastUsable(staying)) !== undefined) continue
-    const backupId = staying.length === 0 ? going.at(-1) : await lastUsable(going)
-    if (backupId !== undefined) lastCopies.push({ name, topicId, clusterId, backupId })
-  }
-  indexes.set(lastCopies, index)
-  const listed = [...catalog.manifest.keys()]
-  const keptMs = (id: string): Millis => (catalog.checkpoint.has(id) && !catalog.manifest.has(id) ? resumableRunKeptMs : dayMs)
-  const abandonedRuns = (await readRuns(repository, catalog))
-    .filter((it) => ids.includes(it.id) || it.activeAt < now - keptMs(it.id))
-    .map((it) => it.id)
+  const candidates = hasRetention(retention) ? summaries.filter((it) => !namedIds.includes(it.id)) : []
+  const isResumable = (id: string): boolean => catalog.checkpoint.has(id) && !catalog.manifest.has(id)
   return {
-    removed: listed.filter((it) => removed.has(it)),
-    kept: listed.filter((it) => !removed.has(it)),
-    abandonedRuns,
-    lastCopies,
-    warnings,
+    retention,
+    now,
+    backups: summaries.map((it) => ({ ...it, defect: defectOf(it), flaws: flaws.get(it.id) ?? new Map() })),
+    topics,
+    excluded,
+    unreadable,
+    overlookedLosses: await overlookedLosses(repository, candidates),
+    listedIds: [...catalog.manifest.keys()],
+    runs: (await readRuns(repository, catalog)).map((it) => ({ ...it, isResumable: isResumable(it.id) })),
+    namedIds,
+    confirmed,
   }
 }
 
-function checksOf(repository: Repository, catalog: Catalog, stored: StoredObjects, now: Timestamp): BackupChecks {
-  const contents = new Map<string, ReturnType<typeof checkContent>>()
-  const contentOf = ({ id }: BackupSummary) => {
-    const content = contents.get(id) ?? checkContent(repository, id, stored)
-    contents.set(id, content)
-    return content
-  }
-  return {
-    isPartial: async (it) => it.omissionCount > 0 && [...((await contentOf(it)).flaws?.values() ?? [])].includes('partial'),
-    doubtAbout: async (it) => runDoubt(it, catalog, now) ?? (await contentOf(it)).doubt,
-    async stateOf(backup, name) {
-      const flaws = runDoubt(backup, catalog, now) === null ? (await contentOf(backup)).flaws : null
-      return flaws ? (flaws.get(name) ?? 'complete') : 'doubtful'
-    },
-  }
+/** Reads each manifest once. `flaws` has an entry for each readable one, by backup id. */
+async function readContents(repository: Repository, backups: readonly BackupSummary[], options: ReadingOptions) {
+  const stored = await repository.storedObjects(backups.length > 0 ? undefined : [])
+  const flaws = new Map<string, StoredBackup['flaws']>()
+  let previous: StoredBackup['flaws'] = new Map()
+  const index = await readTopicIndex(repository, backups, options, (manifest) => {
+    const own = flawsOf(manifest, stored)
+    // One lost object can damage thousands of backups in the same way, so neighbours share their map.
+    if (!sameList([...own].flat(), [...previous].flat())) previous = own
+    flaws.set(manifest.id, previous)
+  })
+  return { ...index, flaws }
 }
 
-function runDoubt({ id, cutAt }: BackupSummary, catalog: Catalog, now: Timestamp): string | null {
-  // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
-  if (catalog.reused.has(id) && cutAt >= now - fencedRunKeptMs)
-    return `its run has not deleted ${catalogKey(id, 'reused')}. If the run has ended, delete it and the .run file`
-  return null
-}
-
-/** `flaws` has the copies that are not complete, by topic name. It is null if the manifest cannot be read. */
-async function checkContent(repository: Repository, id: string, stored: StoredObjects) {
-  const damaged = 'it is damaged. Run "odradek backup verify"'
-  try {
-    const flaws = new Map<string, CopyState>()
-    for (const topic of (await repository.readManifest(id)).topics)
-      if (![...objectsOf([topic])].every((it) => isUsable(stored, it))) flaws.set(topic.name, 'doubtful')
-      else if (topic.partitions.some((it) => it.isUnreadable)) flaws.set(topic.name, 'partial')
-    return { flaws, doubt: [...flaws.values()].includes('doubtful') ? damaged : null }
-  } catch (error) {
-    if (isMissing(error)) return { flaws: null, doubt: 'another command has removed it' }
-    if (isUnreadable(error)) return { flaws: null, doubt: damaged }
-    throw error
+function flawsOf({ topics }: Manifest, stored: StoredObjects): StoredBackup['flaws'] {
+  const flaws = new Map<string, CopyState>()
+  for (const topic of topics) {
+    if (![...objectsOf([topic])].every((it) => isUsable(stored, it))) flaws.set(topic.name, 'doubtful')
+    else if (topic.partitions.some((it) => it.isUnreadable)) flaws.set(topic.name, 'partial')
   }
+  return flaws
 }
 
 /** Treats the given backups and runs as if they were already removed. `before` is the catalog before this command has changed it. */

@@ -1,19 +1,28 @@
-// Applies the `--keep` options of `prune`.
+// Decides which backups the `--keep` options of `prune` keep. A backup stays if it has at least one `KeepReason`.
+//
+// The promise, for each series (one cluster id and one selection of topics): its newest backup stays, and so does the newest good one
+// that can be restored. The best copy of each topic stays for as long as any option reaches back, even if the topic was deleted. A backup
+// that is damaged, unfinished, dated in the future or worse than an earlier one (series.ts) never uses up the count of good backups.
+//
+// Beyond that: corruption that `verify` has not found is invisible. Periods count back from the newest counted backup, so a pause removes
+// nothing until the next backup. That backup, or a jump of both the timer's and this command's clock, can end `--keep-within` at once.
+import { assert } from '../../base/assert.ts'
 import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
-import { abbreviated } from '../abbreviated.ts'
-import type { BackupSummary } from './manifest.ts'
-import { clockSkewMaxMs, isWorse, lossText, seriesOf } from './series.ts'
-import type { TopicIndex } from './topic-copies.ts'
+import type { BackupSummary, Loss } from './manifest.ts'
+import { clockSkewMaxMs, isWorse, seriesOf } from './series.ts'
+import type { UnreadableBackup } from './summaries.ts'
 
 const dayMs: Millis = 24 * 3_600_000
-/** A series that is this far behind another one has ended. It is longer than the interval of a monthly timer. */
-const endedSeriesMs: Millis = 32 * dayMs
+const monthDaysMax = 31
+/** No timer pauses for longer: it exceeds the interval of a monthly one. */
+export const timerIntervalMsMax: Millis = 32 * dayMs
 
-/** Each applies to each cluster and selection of topics. A backup stays if any of them keeps it. */
+/** Each applies to each series. A backup stays if any of them keeps it. Counts are at least 1. */
 export interface Retention {
+  /** Default: 1. */
   readonly keepLast?: number | undefined
-  /** Counts back from the newest whole backup, so that a wrong clock or a pause in the backups does not remove the history. */
+  /** Counts back from the newest counted backup, or from now if that is earlier. */
   readonly keepWithinMs?: Millis | undefined
   /** The last backup of each of this many days in UTC. Days without a backup do not count. */
   readonly keepDaily?: number | undefined
@@ -24,137 +33,285 @@ export function hasRetention({ keepLast, keepWithinMs, keepDaily, keepMonthly }:
   return (keepLast ?? keepWithinMs ?? keepDaily ?? keepMonthly) !== undefined
 }
 
-/** A partial copy has an unreadable partition. A doubtful one is damaged, or its run may still withdraw it. */
+/** The state of one topic in one backup. A partial copy has an unreadable partition. A doubtful one may not restore at all. */
 export type CopyState = 'complete' | 'partial' | 'doubtful'
 
-export interface BackupChecks {
-  /** The reason why a backup cannot stand in for older ones, or null. */
-  readonly doubtAbout: (backup: BackupSummary) => Promise<string | null>
-  /** A partial backup has unreadable partitions, so its transactions may be incomplete. */
-  readonly isPartial: (backup: BackupSummary) => Promise<boolean>
-  readonly stateOf: (backup: BackupSummary, topic: string) => Promise<CopyState>
+/** Makes all copies in a backup doubtful: its run may still withdraw it, or its manifest is damaged, or another command has removed it. */
+export type Defect = 'unfinished' | 'damaged' | 'removed'
+
+export interface StoredBackup extends Pick<BackupSummary, 'id' | 'clusterId' | 'selection' | 'cutAt' | 'sizeBytes' | 'worseThan'> {
+  readonly defect: Defect | null
+  /** The copies that are not complete, by topic name. */
+  readonly flaws: ReadonlyMap<string, CopyState>
 }
 
-type Stretch = Readonly<Record<'reach' | 'recent', readonly BackupSummary[]>>
+/** Lists backup ids, oldest first. The lists of all topics would not fit into memory at once. */
+interface BackupIds {
+  ids(): string[]
+}
+
+export interface RetentionFacts {
+  readonly retention: Retention
+  readonly now: Timestamp
+  /** Oldest first, in the order of series.ts, which does not depend on clocks. So `cutAt` can go backwards. */
+  readonly backups: readonly StoredBackup[]
+  /** One entry for each topic id, with the backups that have records of it. */
+  readonly topics: readonly { readonly name: string; readonly copies: BackupIds }[]
+  /** The backups whose runs left a topic out on purpose, by its name. */
+  readonly excluded: ReadonlyMap<string, BackupIds>
+  /** The backups whose manifests could not be read beyond the header. */
+  readonly unreadable: readonly UnreadableBackup[]
+  /** The backups with a part that later good ones lack, although no header says so. */
+  readonly overlookedLosses: readonly Loss[]
+}
+
+export type KeepReason =
+  /** An option selects it. */
+  | { readonly kind: 'selected' }
+  /** It cannot stand in for older backups, so the options pass over it. It may still have the only copy of some records. */
+  | { readonly kind: 'not-counted'; readonly doubt: Defect | 'future' }
+  /** The last good backup without unreadable partitions. Later ones may have incomplete transactions. */
+  | { readonly kind: 'last-whole' }
+  /** The series' newest backup has lost something that this one has. */
+  | { readonly kind: 'better-than-newest' }
+  /** An option selects it among the copies of a topic that other runs exclude. */
+  | { readonly kind: 'rare-timer' }
+  /** No later backup has an equally good copy of the topic. */
+  | { readonly kind: 'last-copy'; readonly topic: string }
+  /** It follows a last copy, and so dates the topic's deletion. If a newer backup took its place each time, the copy would never expire. */
+  | { readonly kind: 'dates-last-copy' }
+  /** Its manifest may become readable again, and may hold a last copy. */
+  | { readonly kind: 'topics-unknown'; readonly message: string }
+  /** See `overlookedLosses`. */
+  | { readonly kind: 'overlooked-loss'; readonly loss: string }
+
+export type Keep = KeepReason & { readonly id: string }
+
+/** A backup can have several reasons. Those of the options come first. The result can name backups that no longer exist. */
+export function reasonsToKeep(facts: RetentionFacts): Keep[] {
+  const allSeries = [...grouped(facts.backups, seriesOf).values()]
+  const keeps = [...allSeries.flatMap((series) => keepInSeries(series, facts)), ...keepUnknown(facts)]
+  const kept = idsOf(keeps)
+  for (const series of allSeries) assertRestorable(series, kept)
+  return keeps
+}
+
+export function stateOf({ defect, flaws }: StoredBackup, topic: string): CopyState {
+  if (defect !== null) return 'doubtful'
+  return flaws.get(topic) ?? 'complete'
+}
+
+export function isFuture({ cutAt }: StoredBackup, now: Timestamp): boolean {
+  return cutAt > now + clockSkewMaxMs
+}
+
+function assertRestorable(series: readonly StoredBackup[], kept: ReadonlySet<string>): void {
+  const lastRestorable = series.findLast((it) => isGood(it) && damageOf(it) === null)
+  for (const backup of [series.at(-1), lastRestorable])
+    assert(backup === undefined || kept.has(backup.id), `retention drops backup ${backup?.id}, which its series needs`)
+}
+
+function keepInSeries(series: readonly StoredBackup[], facts: RetentionFacts): Keep[] {
+  // Worse backups after the last good one hold the only copy of the newest records, so the options apply to them separately.
+  const headLength = series.findLastIndex(isGood) + 1
+  const head = applyOptions(series.slice(0, headLength), facts, isGood)
+  const tail = applyOptions(series.slice(headLength), facts)
+  // The same was true of earlier worse backups in their time, so they stay while the good ones around them do.
+  const worseWithRecords = head.reach.filter((it) => isWorse(it) && it.sizeBytes > 0)
+  const ofOptions = [...head.keeps, ...applyOptions(worseWithRecords, facts).keeps, ...tail.keeps, ...keepLastWhole(series)]
+  return [...ofOptions, ...keepTopics(series, [head, tail], idsOf(ofOptions), facts), ...keepBetterThanNewest(series)]
+}
+
+function keepLastWhole(series: readonly StoredBackup[]): Keep[] {
+  const whole = series.filter(isGood).findLast((it) => it.defect === null && it.flaws.size === 0)
+  return whole === undefined ? [] : [{ id: whole.id, kind: 'last-whole' }]
+}
+
+/** These can belong to another series, such as that of a lost cluster. */
+function keepBetterThanNewest(series: readonly StoredBackup[]): Keep[] {
+  const losses = series.slice(-1).flatMap((it) => it.worseThan ?? [])
+  return losses.map(({ id }) => ({ id, kind: 'better-than-newest' }))
+}
+
+/** Corrupt content never becomes readable again, so such a backup expires as usual. */
+function keepUnknown({ unreadable, overlookedLosses }: RetentionFacts): Keep[] {
+  const mayReturn = unreadable.filter((it) => it.code !== 'CORRUPT_MESSAGE')
+  return [
+    ...mayReturn.map(({ id, message }): Keep => ({ id, kind: 'topics-unknown', message })),
+    ...overlookedLosses.map(({ id, reason }): Keep => ({ id, kind: 'overlooked-loss', loss: reason })),
+  ]
+}
+
+// The options, applied to one list of backups
+
+interface Selection {
+  readonly keeps: readonly Keep[]
+  /** All backups from the oldest one that an option reaches. Only some are selected, but any of them stays if it has a last copy. */
+  readonly reach: readonly StoredBackup[]
+  /**
+   * The newest day or month may just have begun, so N of them can reach back less than N whole ones. These are the backups of the N whole
+   * ones, and the backup before them. Their last copies stay too.
+   */
+  readonly recent: readonly StoredBackup[]
+}
+
+/** An option that keeps the last backup of each of `count` periods. */
+interface CountRule {
+  readonly count: number
+  readonly periodOf: (backup: StoredBackup) => string | number
+  /** A rule of time also reaches the backup just before its periods, because a topic of that backup may have been deleted within them. */
+  readonly reachesPredecessor: boolean
+}
+
+function countRulesOf({ keepLast = 1, keepDaily = 0, keepMonthly = 0 }: Retention): CountRule[] {
+  return [
+    { count: keepLast, periodOf: (it) => it.id, reachesPredecessor: false },
+    { count: keepDaily, periodOf: (it) => Math.floor(it.cutAt / dayMs), reachesPredecessor: true },
+    { count: keepMonthly, periodOf: monthOf, reachesPredecessor: true },
+  ]
+}
+
+/** Only the backups that `counts` accepts fill a count. The others lie between them, and can be within a duration or the reach. */
+function applyOptions(
+  backups: readonly StoredBackup[],
+  { retention, now }: RetentionFacts,
+  counts: (backup: StoredBackup) => boolean = () => true,
+): Selection {
+  const counting = backups.filter(counts)
+  const counted = countRulesOf(retention).map((rule) => applyCountRule(rule, counting, backups, now))
+  // Neither a clock that is ahead nor a timer that has stopped may move a duration past the backups.
+  const newestAt = counting.findLast((it) => doubtAbout(it, now) === null)?.cutAt ?? now
+  const within = (durationMs: Millis) => backupsAfter(backups, Math.min(now, newestAt) - durationMs, now)
+
+  const { keepWithinMs, keepDaily = 0, keepMonthly = 0 } = retention
+  // Stryker disable next-line ConditionalExpression: no backup is after a time that is not a number
+  const kept = keepWithinMs === undefined ? [] : within(keepWithinMs)
+  const reaches = [...counted.map((it) => it.reach), withPredecessor(kept, backups)]
+  const wholeDays = Math.max(keepDaily, monthDaysMax * keepMonthly)
+  return {
+    keeps: [...counted.flatMap((it) => it.keeps), ...kept.map(({ id }): Keep => ({ id, kind: 'selected' }))],
+    reach: backups.slice(backups.length - Math.max(...reaches.map((it) => it.length))),
+    // Stryker disable next-line ArrayDeclaration: an entry that is no backup matches no copy
+    recent: wholeDays === 0 ? [] : withPredecessor(within(wholeDays * dayMs), backups),
+  }
+}
+
+/** Walks back from the newest backup, until the rule has a trustworthy one for each of its periods. */
+function applyCountRule(rule: CountRule, counting: readonly StoredBackup[], backups: readonly StoredBackup[], now: Timestamp) {
+  const keeps: Keep[] = []
+  const filled = new Set<string | number>()
+  for (const backup of counting.toReversed()) {
+    const doubt = doubtAbout(backup, now)
+    const isWanted = filled.size < rule.count && !filled.has(rule.periodOf(backup))
+    // Either the backup's clock or this one is wrong, so its age is unknown, and it stays wherever it stands.
+    if (!isWanted && doubt !== 'future') continue
+    if (doubt === null) filled.add(rule.periodOf(backup))
+    keeps.push(doubt === null ? { id: backup.id, kind: 'selected' } : { id: backup.id, kind: 'not-counted', doubt })
+  }
+  if (filled.size < rule.count) return { keeps, reach: backups }
+  const inPeriods = fromFirst(backups, (it) => filled.has(rule.periodOf(it)))
+  return { keeps, reach: rule.reachesPredecessor ? withPredecessor(inPeriods, backups) : inPeriods }
+}
+
+/** The backups that follow the first one after `time` are later too, even if their clock was behind. */
+function backupsAfter(backups: readonly StoredBackup[], time: Timestamp, now: Timestamp): readonly StoredBackup[] {
+  return fromFirst(backups, (it) => it.cutAt > time && !isFuture(it, now))
+}
+
+function fromFirst(backups: readonly StoredBackup[], matches: (backup: StoredBackup) => boolean): readonly StoredBackup[] {
+  const first = backups.findIndex(matches)
+  return first < 0 ? [] : backups.slice(first)
+}
+
+/** `newest` is an end of `backups`. */
+function withPredecessor(newest: readonly StoredBackup[], backups: readonly StoredBackup[]): readonly StoredBackup[] {
+  return newest.length === 0 ? [] : backups.slice(-newest.length - 1)
+}
+
+// The copies of each topic
+
+/** Keeps a topic that is deleted, emptied or excluded from disappearing before the others. `selected` stay in any case. */
+function keepTopics(
+  series: readonly StoredBackup[],
+  selections: readonly Selection[],
+  selected: ReadonlySet<string>,
+  facts: RetentionFacts,
+): Keep[] {
+  const byId = new Map(series.map((it) => [it.id, it]))
+  const inSeries = (ids: BackupIds | undefined) => ids?.ids().flatMap((id) => byId.get(id) ?? []) ?? []
+  const reach = new Set(selections.flatMap((it) => it.reach))
+  const recentToNext = new Map(selections.flatMap(({ recent }) => recent.map((it, index) => [it, recent[index + 1]] as const)))
+
+  return facts.topics.flatMap(({ name, copies: copyIds }) => {
+    const copies = inSeries(copyIds)
+    const excluding = inSeries(facts.excluded.get(name))
+    const reached = copies.filter((it) => reach.has(it))
+    const keeps = excluding.length > 0 ? keepRareTimer(reached, facts) : []
+
+    const awaitedSince = awaitsRareTimerSince(series, excluding, facts.retention)
+    const isYoung = (copy: StoredBackup): boolean => recentToNext.has(copy) || copy.cutAt >= awaitedSince
+    const unexpired = copies.filter((it) => reach.has(it) || isYoung(it))
+    for (const copy of bestCopies(unexpired, name)) {
+      if (selected.has(copy.id)) continue
+      keeps.push({ id: copy.id, kind: 'last-copy', topic: name })
+      const next = reach.has(copy) ? undefined : recentToNext.get(copy)
+      if (next !== undefined) keeps.push({ id: next.id, kind: 'dates-last-copy' })
+    }
+    return keeps
+  })
+}
+
+/** An hourly timer that excludes a topic must not displace the nightly one that has it, so the options count its copies separately. */
+function keepRareTimer(copies: readonly StoredBackup[], facts: RetentionFacts): Keep[] {
+  return applyOptions(copies, facts).keeps.map((it) => (it.kind === 'selected' ? { id: it.id, kind: 'rare-timer' } : it))
+}
 
 /**
- * `backups` is in order. The good backups of a series decide how far back the rules reach. Within that reach, a worse backup, a backup of a
- * rarer timer and the last copy of a topic stay too. A rule of time also reaches the backup just before its period, because a topic of that
- * backup may have been deleted within the period. The newest day or month may just have begun, so a last copy also stays until the next
- * backup is as old as the longest rule.
+ * The last N backups of a frequent timer may span less than the interval of a rare one. So while the newest backup excludes a topic, its
+ * copies since the returned time have not expired. `--keep-within` is a promise of erasure, which this must not extend.
  */
-export async function applyRetention(
-  backups: readonly BackupSummary[],
-  { topics, excluded }: TopicIndex,
-  retention: Retention,
-  now: Timestamp,
-  { doubtAbout, isPartial, stateOf }: BackupChecks,
-): Promise<{ kept: ReadonlySet<string>; warnings: string[] }> {
-  const { keepLast = 1, keepWithinMs, keepDaily = 0, keepMonthly = 0 } = retention
-  const longestRuleMs = Math.max(keepDaily, 31 * keepMonthly) * dayMs
-  const kept = new Set<string>()
-  const lastCopies: { id: string; name: string }[] = []
-  const warnings: string[] = []
-  const isFuture = (it: BackupSummary): boolean => it.cutAt > now + clockSkewMaxMs
-  /** Returns the candidates within reach, and those within `longestRuleMs`. */
-  const keep = async (candidates: readonly BackupSummary[], counts: (backup: BackupSummary) => boolean = () => true) => {
-    const rules = [
-      { count: keepLast, periodOf: (it: BackupSummary) => it.id, margin: 0 },
-      { count: keepDaily, periodOf: (it: BackupSummary) => new Date(it.cutAt).toJSON().slice(0, 'YYYY-MM-DD'.length), margin: 1 },
-      { count: keepMonthly, periodOf: (it: BackupSummary) => new Date(it.cutAt).toJSON().slice(0, 'YYYY-MM'.length), margin: 1 },
-    ].map((it) => ({ ...it, periods: new Set<string>() }))
-    let newestAt: Timestamp | undefined
-    for (const backup of candidates.filter(counts).toReversed()) {
-      const open = rules.filter((it) => it.periods.size < it.count && !it.periods.has(it.periodOf(backup)))
-      if (open.length === 0 && !isFuture(backup)) continue
-      kept.add(backup.id)
-      const doubt = isFuture(backup)
-        ? 'its time is in the future. Check the clocks of this machine and of the one that wrote it'
-        : await doubtAbout(backup)
-      if (doubt === null) {
-        newestAt ??= backup.cutAt
-        for (const it of open) it.periods.add(it.periodOf(backup))
-      } else warnings.push(`Backup ${backup.id} does not count as a kept backup, because ${doubt}.`)
-    }
-    const starts = rules
-      .filter((it) => it.count > 0)
-      .map(({ count, periods, periodOf, margin }) =>
-        periods.size < count ? 0 : candidates.findIndex((it) => periods.has(periodOf(it))) - margin,
-      )
-    // The backups after the first one of the period are in it too, even if their clock was behind.
-    const within = (durationMs: Millis | undefined, margin: number): BackupSummary[] => {
-      const from = durationMs === undefined ? Infinity : Math.min(now, newestAt ?? now) - durationMs
-      const first = candidates.findIndex((it) => it.cutAt > from && !isFuture(it))
-      return first < 0 ? [] : candidates.slice(Math.max(0, first - margin))
-    }
-    for (const { id } of within(keepWithinMs, 0)) kept.add(id)
-    const start = Math.min(...starts, candidates.length - within(keepWithinMs, 1).length)
-    return { reach: candidates.slice(Math.max(0, start)), recent: longestRuleMs > 0 ? within(longestRuleMs, 1) : [] }
-  }
-  const keepTopics = async (series: readonly BackupSummary[], newest: BackupSummary, stretches: readonly Stretch[]): Promise<void> => {
-    const reach = new Set(stretches.flatMap((it) => it.reach))
-    const successors = new Map(stretches.flatMap(({ recent }) => recent.map((it, index) => [it, recent[index + 1]] as const)))
-    const byId = new Map(series.map((it) => [it.id, it]))
-    const ruled = new Set(kept)
-    for (const { name, copies: all } of topics) {
-      const copies = all.ids().flatMap((id) => byId.get(id) ?? [])
-      const excluding = excluded.get(name)?.ids() ?? []
-      if (excluding.some((id) => byId.has(id))) await keep(copies.filter((it) => reach.has(it)))
-      // The last backups of a frequent timer may span less than the interval of a rare one.
-      const isAwaited = retention.keepLast !== undefined && keepWithinMs === undefined && excluding.includes(newest.id)
-      const found = new Set<CopyState>()
-      for (const copy of copies.reverse()) {
-        if (!reach.has(copy) && !successors.has(copy) && !(isAwaited && copy.cutAt >= newest.cutAt - endedSeriesMs)) continue
-        const state = await stateOf(copy, name)
-        if (!found.has(state) && !ruled.has(copy.id)) {
-          lastCopies.push({ id: copy.id, name })
-          // The successor dates the deletion. If a newer backup took its place each time, the copy would never expire.
-          const successor = reach.has(copy) ? undefined : successors.get(copy)
-          if (successor !== undefined) kept.add(successor.id)
-        }
-        if (state === 'complete') break
-        found.add(state).add('doubtful')
-      }
-    }
-  }
-  const keepComplete = async (good: readonly BackupSummary[]): Promise<void> => {
-    for (const backup of good.toReversed()) {
-      if ((await isPartial(backup)) || (await doubtAbout(backup)) !== null) continue
-      if (!kept.has(backup.id)) warnings.push(`Backup ${backup.id} stays, because it is the last one without unreadable partitions.`)
-      kept.add(backup.id)
-      return
-    }
-  }
-  for (const series of grouped(backups, seriesOf).values()) {
-    const end = series.findLastIndex((it) => !isWorse(it)) + 1
-    const head = await keep(series.slice(0, end), (it) => !isWorse(it))
-    await keep(head.reach.filter((it) => isWorse(it) && it.sizeBytes > 0))
-    await keepComplete(series.filter((it) => !isWorse(it)))
-    // Worse backups after the last good one hold the only copy of the newest records.
-    const tail = await keep(series.slice(end))
-    const newest = series.at(-1)
-    if (newest !== undefined) await keepTopics(series, newest, [head, tail])
-    if (newest === undefined || !isWorse(newest)) continue
-    for (const { id } of newest.worseThan ?? []) kept.add(id)
-    warnings.push(`${lossText(newest)} It replaces no good backup.`)
-  }
-  for (const { id } of lastCopies) kept.add(id)
-  const listed = (field: 'id' | 'name'): string => abbreviated([...new Set(lastCopies.map((it) => it[field]))])
-  if (lastCopies.length > 0)
-    warnings.push(
-      `The last copies of these topics stay only as long as the --keep options reach: ${listed('name')}. They are in ${listed('id')}. ` +
-        'To keep no backups for short-lived topics, pass --exclude to "create".',
-    )
-  return { kept, warnings: [...new Set(warnings), ...endedSeriesWarnings(backups.filter((it) => kept.has(it.id) && !isFuture(it)))] }
+function awaitsRareTimerSince(series: readonly StoredBackup[], excluding: readonly StoredBackup[], retention: Retention): Timestamp {
+  if (retention.keepLast === undefined || retention.keepWithinMs !== undefined) return Infinity
+  const newest = excluding.find((it) => it === series.at(-1))
+  return newest === undefined ? Infinity : newest.cutAt - timerIntervalMsMax
 }
 
-/** The options count within a series, so they never remove the rest of one that has ended, such as that of a lost cluster. */
-function endedSeriesWarnings(kept: readonly BackupSummary[]): string[] {
-  const latestAt = kept.findLast((it) => !isWorse(it))?.cutAt ?? 0
-  return [...grouped(kept, seriesOf).values()].flatMap((series) => {
-    const last = series.at(-1)
-    if (last === undefined || series.some((it) => it.cutAt >= latestAt - endedSeriesMs)) return []
-    const ids = abbreviated(series.map((it) => it.id))
-    return `A series of cluster ${last.clusterId} has ended, so its backups never expire. If you no longer need them, prune them by id: ${ids}.`
-  })
+const qualityOf: Readonly<Record<CopyState, number>> = { doubtful: 1, partial: 2, complete: 3 }
+
+/** The newest copy, and each older one that is in a better state than all after it. */
+function bestCopies(copies: readonly StoredBackup[], topic: string): StoredBackup[] {
+  const best: StoredBackup[] = []
+  let bestQuality = 0
+  for (const copy of copies.toReversed()) {
+    const quality = qualityOf[stateOf(copy, topic)]
+    if (quality <= bestQuality) continue
+    best.push(copy)
+    bestQuality = quality
+  }
+  return best
+}
+
+// Single backups
+
+function isGood(backup: StoredBackup): boolean {
+  return !isWorse(backup)
+}
+
+/** The reason why a backup cannot stand in for older ones, or null. */
+function doubtAbout(backup: StoredBackup, now: Timestamp): Defect | 'future' | null {
+  return isFuture(backup, now) ? 'future' : damageOf(backup)
+}
+
+function damageOf({ defect, flaws }: StoredBackup): Defect | null {
+  if (defect !== null) return defect
+  return [...flaws.values()].includes('doubtful') ? 'damaged' : null
+}
+
+function monthOf({ cutAt }: StoredBackup): string {
+  const date = new Date(cutAt)
+  return `${date.getUTCFullYear()}-${date.getUTCMonth()}`
+}
+
+function idsOf(keeps: readonly Keep[]): ReadonlySet<string> {
+  return new Set(keeps.map((it) => it.id))
 }

@@ -52,7 +52,6 @@ export interface TopicCopies extends Pick<BackupTopic, 'name' | 'topicId' | 'res
 export interface TopicIndex {
   /** In the order of their first backups. */
   readonly topics: readonly TopicCopies[]
-  readonly backupIds: readonly string[]
   /** The backups that exclude a topic, by its name. */
   readonly excluded: ReadonlyMap<string, BackupSet>
   readonly unreadable: readonly UnreadableBackup[]
@@ -62,11 +61,12 @@ function hasRecords({ partitions }: BackupTopic): boolean {
   return partitions.some((it) => it.objects.length > 0)
 }
 
-/** Reads the manifests one at a time. `backups` is in order. */
+/** Reads the manifests one at a time, and passes each readable one to `onManifest`. `backups` is in order. */
 export async function readTopicIndex(
   repository: Repository,
   backups: readonly BackupSummary[],
   { onReading }: ReadingOptions,
+  onManifest?: (manifest: Manifest) => void,
 ): Promise<TopicIndex> {
   const topics = new Map<string, TopicCopies>()
   const excluded = new Map<string, BackupSet>()
@@ -80,8 +80,10 @@ export async function readTopicIndex(
       else if (!isMissing(error)) throw error
       return null
     })
-    for (const name of manifest?.excluded ?? []) excluded.set(name, (excluded.get(name) ?? newSet()).add(index))
-    for (const topic of manifest?.topics ?? []) {
+    if (manifest === null) continue
+    onManifest?.(manifest)
+    for (const name of manifest.excluded ?? []) excluded.set(name, (excluded.get(name) ?? newSet()).add(index))
+    for (const topic of manifest.topics) {
       const { name, topicId } = topic
       const key = `${clusterId}/${name}/${topicId}`
       const known = topics.get(key)
@@ -94,7 +96,7 @@ export async function readTopicIndex(
       topics.set(key, { name, topicId, clusterId, restoredFrom, holders, copies, first, last: backup, sizeBytes, partitions })
     }
   }
-  return { topics: [...topics.values()], backupIds: backups.map((it) => it.id), excluded, unreadable }
+  return { topics: [...topics.values()], excluded, unreadable }
 }
 
 /** Two backups of a topic can differ at the same offsets, so the controller must not let the restore of one continue that of the other. */

@@ -26,7 +26,7 @@ test('an encrypted series restores after merges, damage and a failed mount', asy
 test('the last copies of recreated and excluded topics stay, restore by name and then expire', async () => {
   const steps = ['recreatedTopic', 'twoTimers', 'disaster', 'longPause', 'longPause'] as const
   const outcomes = ['reports of a recreated topic', 'restores by name', 'continued copies of excluded topics', 'expired last copies']
-  await reportOf(101, { steps, retention: { keepDaily: 2 } }, ...outcomes)
+  await reportOf(102, { steps, retention: { keepDaily: 2 } }, ...outcomes)
 })
 
 test('overlapping and killed runs cost no backup over ZooKeeper, and a seed determines every byte', async () => {
