@@ -54,6 +54,7 @@ export const testsByFile = {
   'src/admin/backup/retention.ts': ['src/admin/backup/retention.test.ts', 'src/admin/backup/prune-choice.test.ts'],
   'src/admin/backup/prune-choice.ts': ['src/admin/backup/prune-choice.test.ts'],
   'src/admin/backup/backup-choice.ts': ['src/admin/backup/backup-choice.test.ts'],
+  'src/admin/backup/topic-choice.ts': ['src/admin/backup/topic-choice.test.ts'],
 
   // What creating a queue changes
   'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],
