@@ -55,6 +55,8 @@ export const testsByFile = {
   'src/admin/backup/prune-choice.ts': ['src/admin/backup/prune-choice.test.ts'],
   'src/admin/backup/backup-choice.ts': ['src/admin/backup/backup-choice.test.ts'],
   'src/admin/backup/topic-choice.ts': ['src/admin/backup/topic-choice.test.ts'],
+  'src/admin/restore/restore-choice.ts': ['src/admin/restore/restore-choice.test.ts'],
+  'src/admin/restore/partition-plan.ts': ['src/admin/restore/partition-plan.test.ts'],
 
   // What creating a queue changes
   'src/admin/queues/missing-parts.ts': ['src/admin/queues/creation-plan.test.ts'],

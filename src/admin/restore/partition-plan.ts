@@ -1,3 +1,8 @@
+// Decides from which of its kept logs each partition of a deleted topic continues.
+//
+// The promise: a plan without `mayLoseRecords` has every acknowledged record, however many brokers are unavailable, as long as no log was
+// damaged. Only logs that equal the source are in the ISR. If no log is known to have all records, the plan takes the best one, and says so.
+import { grouped } from '../../base/grouped.ts'
 import type { Epoch, NodeId } from '../../base/units.ts'
 import type { ReservedReplica } from '../../protocol/deleted-topics.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
@@ -13,6 +18,16 @@ export interface PartitionPlan {
   readonly mayLoseRecords: boolean
 }
 
+type Cluster = Pick<DeletedTopics, 'brokers' | 'unavailable'>
+
+/** By partition. One without any copy starts empty, on the replicas of the first copy's partition. */
+export function planPartitions(partitionCount: number, copies: readonly Copy[], cluster: Cluster): PartitionPlan[] {
+  const byPartition = grouped(copies, (it) => it.partition)
+  const [anyPartition = []] = byPartition.values()
+  const fallback = planPartition(anyPartition, cluster, []).replicas
+  return Array.from({ length: partitionCount }, (_, partition) => planPartition(byPartition.get(partition) ?? [], cluster, fallback))
+}
+
 /**
  * Decides how one partition is restored from its reserved copies. `fallback` has the replicas of a partition without any copy.
  *
@@ -21,11 +36,7 @@ export interface PartitionPlan {
  *  3. The leader epoch exceeds every epoch that a copy knows.
  *  4. Records may be lost unless the source is complete, or every replica was compared.
  */
-export function planPartition(
-  copies: readonly Copy[],
-  { brokers, unavailable }: Pick<DeletedTopics, 'brokers' | 'unavailable'>,
-  fallback: readonly NodeId[],
-): PartitionPlan {
+function planPartition(copies: readonly Copy[], { brokers, unavailable }: Cluster, fallback: readonly NodeId[]): PartitionPlan {
   const [source] = copies.toSorted(
     (a, b) => Number(b.isComplete) - Number(a.isComplete) || b.lastEpoch - a.lastEpoch || b.logEndOffset - a.logEndOffset,
   )

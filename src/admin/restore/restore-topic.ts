@@ -1,3 +1,5 @@
+// Restores a deleted topic. restore-choice.ts decides whether it may, and partition-plan.ts from which of the brokers' logs.
+import { assert, unreachable } from '../../base/assert.ts'
 import { grouped } from '../../base/grouped.ts'
 import { NO_UUID, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -16,10 +18,11 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import { isRestoredFrom, restoredTopicId } from '../../protocol/restored-topic-id.ts'
 import { createTopic } from '../topic-changes.ts'
-import { alterDeletedReplicas, type DeletedTopic, listDeletedTopics } from './deleted-topics.ts'
+import { alterDeletedReplicas, type DeletedTopic, type DeletedTopics, listDeletedTopics } from './deleted-topics.ts'
 import { type StagedGroups, stageGroupOffsets } from './group-offsets.ts'
 import { endIfHanging, missingMarkers } from './open-transactions.ts'
-import { type Copy, type PartitionPlan, planPartition } from './partition-plan.ts'
+import { type Copy, type PartitionPlan, planPartitions } from './partition-plan.ts'
+import { chooseRestore, lossOfOffsets, lossOfRecords, type RestoreChoice, type RestoreLoss } from './restore-choice.ts'
 import { isSwitched, parseMirror, topicMirrorKey } from '../../metadata/mirrors.ts'
 
 type Configs = Copy['configs']
@@ -77,51 +80,64 @@ const unlimitedRetention: Configs = ['retention.ms', 'retention.bytes'].map((nam
  * An interrupted restore has therefore either happened or can be repeated. The new id shows the topic's origin, so a repeat is recognized.
  */
 export async function restoreTopic(client: AdminClient, deletedName: string, options: RestoreOptions = {}): Promise<RestoredTopic> {
-  const { as: name = deletedName, dryRun = false } = options
+  const { as: name = deletedName, id: wantedId, replace: mayReplace = false, replacedId: countedId } = options
   const cluster = await listDeletedTopics(client, { topics: [deletedName], use: name === deletedName ? 'restore' : 'rename' })
-  const named = cluster.topics.filter((it) => it.name === deletedName)
+  const kept = cluster.topics.filter((it) => it.name === deletedName)
   const existing = await existingTopic(client, name)
-  if (existing !== undefined && isRestoredFrom(existing.topicId, deletedName, options.id))
-    return repeated(client, name, existing, named, options.id)
-  const hint = cluster.unavailable.length === 0 ? '' : ` Unavailable brokers, which may have its logs: ${cluster.unavailable.join(', ')}.`
-  const deleted = options.id === undefined ? (named.find((it) => it.sizeBytes > 0) ?? named[0]) : named.find((it) => it.id === options.id)
-  if (deleted === undefined)
-    throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `Cannot restore topic ${deletedName}: no broker keeps such a deleted topic.${hint}`)
-  const replacedTopicId = existing?.topicId ?? NO_UUID
-  if (replacedTopicId !== NO_UUID && options.replace !== true) {
-    const remedy =
-      'Pass --keep-as to move it to another name, --replace to delete it with its records, or --as to restore under another name.'
-    throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot restore topic ${deletedName}: topic ${name} already exists. ${remedy}`)
+  const refusal = (code: AdminError['code'], reason: string) => new AdminError(code, `Cannot restore topic ${deletedName}: ${reason}`)
+
+  const choice = chooseRestore({ deletedName, kept, wantedId, existingId: existing?.topicId ?? NO_UUID, mayReplace, countedId })
+  switch (choice.kind) {
+    case 'already-restored':
+      assert(existing !== undefined, 'a restored topic exists')
+      return repeated(client, name, existing, kept, wantedId)
+    case 'not-kept':
+      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `no broker keeps such a deleted topic.${unavailableHint(cluster)}`)
+    case 'name-taken':
+      throw refusal(
+        'TOPIC_ALREADY_EXISTS',
+        `topic ${name} already exists. Pass --keep-as to move it to another name, --replace to delete it with its records, or --as to ` +
+          'restore under another name.',
+      )
+    case 'not-counted':
+      throw refusal(
+        'INCONSISTENT_TOPIC_ID',
+        `topic ${name} was created after its records were counted. Nothing was changed. Review the restore again.`,
+      )
+    case 'restore': {
+      const restored = await restoreKept(client, cluster, choice, existing, options)
+      const otherIds = kept.filter((it) => it !== choice.deleted).map((it) => it.id)
+      return { name, deletedId: choice.deleted.id, replacedId: existing?.topicId ?? null, alreadyRestored: false, otherIds, ...restored }
+    }
+    default:
+      return unreachable(choice)
   }
-  if (replacedTopicId !== NO_UUID && options.replacedId !== undefined && options.replacedId !== replacedTopicId) {
-    const reason = `topic ${name} was created after its records were counted. Nothing was changed. Review the restore again`
-    throw new AdminError('INCONSISTENT_TOPIC_ID', `Cannot restore topic ${deletedName}: ${reason}.`)
+}
+
+/** All refusals come before the first marker is written and the topic is created. A dry run stops there. */
+async function restoreKept(
+  client: AdminClient,
+  cluster: DeletedTopics,
+  { deleted, replacedId }: Extract<RestoreChoice, { kind: 'restore' }>,
+  existing: ExistingTopic | undefined,
+  options: RestoreOptions,
+) {
+  const { as: name = deleted.name, dryRun = false, configs: overrides = [] } = options
+  const refuseUnlessAllowed = (loss: RestoreLoss | null): void => {
+    if (loss !== null && options.allowDataLoss !== true) throw lossError(loss, deleted.name, cluster)
   }
   const restore = new Restore(client, deleted, name, await openRestore(client, deleted, name), dryRun)
   const copies = await restore.reserveAll()
-  const byPartition = grouped(copies, (it) => it.partition)
-  const fallback = planPartition([...byPartition.values()][0] ?? [], cluster, []).replicas
-  const plans = Array.from({ length: deleted.partitions }, (_, at) => planPartition(byPartition.get(at) ?? [], cluster, fallback))
-  if (options.allowDataLoss !== true) refuseDataLoss(deletedName, plans, hint)
-  const stored = (copies.find((it) => it.isComplete) ?? copies.find((it) => it.partitionCount > 0))?.configs
-  const configs = merged(stored ?? unlimitedRetention, options.configs ?? [])
-  await restore.create(plans, configs, replacedTopicId, true)
-  const staged = await restore.stageOffsets(plans, existing)
-  if (options.allowDataLoss !== true) refuseSkipping(deletedName, staged)
-  if (!dryRun) {
-    const endsTransactions = !isMirror(configs)
-    if (endsTransactions) for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
-    await restore.create(plans, configs, replacedTopicId, false)
-    await restore.awaitReadable(plans)
-    await restore.checkAdopted(plans)
-    if (endsTransactions) for (const plan of plans) await restore.endHangingTransactions(plan)
-  }
+  const planned = planPartitions(deleted.partitions, copies, cluster)
+  refuseUnlessAllowed(lossOfRecords(planned))
+  const stored = storedConfigs(copies)
+  const configs = merged(stored ?? unlimitedRetention, overrides)
+  await restore.create(planned, configs, replacedId, true)
+  const staged = await restore.stageOffsets(planned, existing)
+  refuseUnlessAllowed(lossOfOffsets(staged))
+
+  const plans = dryRun ? planned : await restore.complete(planned, configs, replacedId)
   return {
-    name,
-    deletedId: deleted.id,
-    replacedId: existing?.topicId ?? null,
-    alreadyRestored: false,
-    otherIds: named.filter((it) => it !== deleted).map((it) => it.id),
     groups: staged.groups,
     hasAllGroups: staged.isComplete,
     pendingPartitions: restore.pendingPartitions,
@@ -173,30 +189,38 @@ function isMirror(configs: Configs): boolean {
   return configs.some(({ name, value }) => name === topicMirrorKey && !isSwitched(parseMirror(value)))
 }
 
-function refuseDataLoss(name: string, plans: readonly PartitionPlan[], hint: string): void {
-  const partitions = plans.flatMap((it, at) => (it.mayLoseRecords ? [at] : []))
-  if (partitions.length === 0) return
-  throw new AdminError(
-    'NOT_ENOUGH_REPLICAS',
-    `Cannot restore topic ${name}: no available log is known to have all records of partition(s) ${partitions.join(', ')}.${hint} ` +
-      'Pass --allow-data-loss to restore the records that are available.',
-  )
+function lossError(loss: RestoreLoss, name: string, cluster: DeletedTopics): AdminError {
+  switch (loss.kind) {
+    case 'incomplete-logs':
+      return new AdminError(
+        'NOT_ENOUGH_REPLICAS',
+        `Cannot restore topic ${name}: no available log is known to have all records of partition(s) ${loss.partitions.join(', ')}.` +
+          `${unavailableHint(cluster)} Pass --allow-data-loss to restore the records that are available.`,
+      )
+    case 'missing-offsets':
+      return new AdminError(
+        'COORDINATOR_NOT_AVAILABLE',
+        `Cannot restore topic ${name}: some group coordinators are unavailable, so their groups would lose their offsets. Start the brokers ` +
+          'of __consumer_offsets, or pass --allow-data-loss to restore without those offsets.',
+      )
+    case 'skipping-groups':
+      return new AdminError(
+        'NON_EMPTY_GROUP',
+        `Cannot restore topic ${name}: the consumers of group(s) ${loss.groups.join(', ')} would continue at their position in the ` +
+          'replaced topic, and could skip records. Stop them first, or pass --allow-data-loss.',
+      )
+    default:
+      return unreachable(loss)
+  }
 }
 
-/** Brokers of Kafka or an older release have kept no offsets, so waiting for them would not help. */
-function refuseSkipping(name: string, { isComplete, unsupported, skippingGroups }: StagedGroups): void {
-  if (!isComplete && unsupported.length === 0)
-    throw new AdminError(
-      'COORDINATOR_NOT_AVAILABLE',
-      `Cannot restore topic ${name}: some group coordinators are unavailable, so their groups would lose their offsets. Start the brokers ` +
-        'of __consumer_offsets, or pass --allow-data-loss to restore without those offsets.',
-    )
-  if (skippingGroups.length > 0)
-    throw new AdminError(
-      'NON_EMPTY_GROUP',
-      `Cannot restore topic ${name}: the consumers of group(s) ${skippingGroups.join(', ')} would continue at their position in the ` +
-        'replaced topic, and could skip records. Stop them first, or pass --allow-data-loss.',
-    )
+function unavailableHint({ unavailable }: DeletedTopics): string {
+  return unavailable.length === 0 ? '' : ` Unavailable brokers, which may have its logs: ${unavailable.join(', ')}.`
+}
+
+/** Undefined if only stray logs are left, which have no settings and no partition count. */
+function storedConfigs(copies: readonly Copy[]): Configs | undefined {
+  return (copies.find((it) => it.isComplete) ?? copies.find((it) => it.partitionCount > 0))?.configs
 }
 
 /** Replication throttles are left out, because their reassignment has ended. */
@@ -282,8 +306,20 @@ class Restore {
     })
   }
 
+  /** Creates the topic. Returns the plans with the markers that the logs have got. */
+  async complete(planned: readonly PartitionPlan[], configs: Configs, replacedTopicId: Uuid): Promise<readonly PartitionPlan[]> {
+    const endsTransactions = !isMirror(configs)
+    const plans: PartitionPlan[] = []
+    for (const plan of planned) plans.push(endsTransactions ? await this.endTransactions(plan) : plan)
+    await this.create(plans, configs, replacedTopicId, false)
+    await this.awaitReadable(plans)
+    await this.checkAdopted(plans)
+    if (endsTransactions) for (const plan of plans) await this.endHangingTransactions(plan)
+    return plans
+  }
+
   /** Only the source gets the markers, in an epoch of their own. The other replicas fetch them, so all logs stay identical. */
-  async endTransactions(plan: PartitionPlan): Promise<PartitionPlan> {
+  private async endTransactions(plan: PartitionPlan): Promise<PartitionPlan> {
     if (plan.source === undefined) return plan
     const { broker, partition, openTransactions } = plan.source
     const markers = await missingMarkers(this.client, plan.source, this.name)
@@ -296,7 +332,7 @@ class Restore {
     return { ...plan, source, isr: [broker], leaderEpoch: plan.leaderEpoch + 1, mayLoseRecords }
   }
 
-  async endHangingTransactions({ source }: PartitionPlan): Promise<void> {
+  private async endHangingTransactions({ source }: PartitionPlan): Promise<void> {
     if (source === undefined) return
     for (const open of source.openTransactions)
       if (!(await endIfHanging(this.client, source, open))) this.hangingPartitions.add(source.partition)
@@ -315,7 +351,7 @@ class Restore {
   }
 
   /** The high watermarks reach the log ends when the followers have fetched. The restore has succeeded, so a timeout is no error. */
-  async awaitReadable(plans: readonly PartitionPlan[]): Promise<void> {
+  private async awaitReadable(plans: readonly PartitionPlan[]): Promise<void> {
     const { client, name } = this
     const pending = async () => {
       const ends = await endOffsets(client, name, plans.length)
@@ -325,7 +361,7 @@ class Restore {
   }
 
   /** A reservation does not protect a log from a replaced disk, from a removal by hand, or from a purge on an older release. */
-  async checkAdopted(plans: readonly PartitionPlan[]): Promise<void> {
+  private async checkAdopted(plans: readonly PartitionPlan[]): Promise<void> {
     const sources = this.pendingPartitions.flatMap((at) => plans[at]?.source ?? []).filter((it) => it.sizeBytes > 0)
     const lost = []
     for (const [broker, own] of grouped(sources, (it) => it.broker)) lost.push(...(await this.emptyReplicas(broker, own)))
