@@ -41,6 +41,11 @@ test('a run is abandoned after a day, after a week if it can be continued, or by
   assert.deepEqual(choose('1 a', { runs, namedIds: ['e'] }).abandonedRuns, ['b', 'd', 'e'])
 })
 
+test('an execution spares a run that has become old enough since the plan', () => {
+  const runs = ['a', 'b'].map((id) => ({ id, activeAt: 0, isResumable: true }))
+  assert.deepEqual(choose('1 a', { runs, confirmed: { removed: [], abandonedRuns: ['b', 'c'] } }).abandonedRuns, ['b'])
+})
+
 test('a topic is named when its last usable copy goes, or its last copy of any kind', () => {
   const lost = (text: string, ...namedIds: string[]) => choose(text, { namedIds }).lastCopies.map((it) => it.name + it.backupId)
   assert.deepEqual(lost('1 a, 2 a, 3 a!', 'A', 'B'), ['aB'])

@@ -1,7 +1,7 @@
 // Decides which backups and unfinished runs `prune` removes, and which topics lose their last copy by that.
 //
 // The promise: a backup goes only if the user has named its id, or if retention.ts finds no reason to keep it and a later backup of its
-// series stays. An execution removes no backup that its confirmed plan did not show, whatever has happened to the location in between.
+// series stays. An execution removes no backup or run that its confirmed plan did not show, whatever has happened in between.
 // Each topic that loses its last usable copy is named. An id overrides every reason, so it can remove the last good backup.
 import { assert } from '../../base/assert.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
@@ -56,7 +56,7 @@ export function choosePrune(facts: PruneFacts): PruneChoice {
   return {
     removed: [...removed],
     kept: listedIds.filter((id) => !removed.has(id)),
-    abandonedRuns: abandonedRuns(facts),
+    abandonedRuns: onlyConfirmed(abandonedRuns(facts), confirmed?.abandonedRuns),
     keeps,
     lastCopies: lostCopies(facts, removed),
   }

@@ -60,7 +60,7 @@ export async function planPrune(store: ObjectStore, deps: BackupDeps, options: P
   return { options, ...choice, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
 
-/** Removes only the planned backups that the options still select. Returns what it did. */
+/** Removes only the planned backups and runs that the options still select. Returns what it did. */
 export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: PrunePlan): Promise<PrunePlan> {
   const repository = new Repository(store, deps)
   const catalog = await repository.catalog()
