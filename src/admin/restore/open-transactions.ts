@@ -4,7 +4,7 @@ import type { OpenTransaction, Reservation, ReservedReplica } from '../../protoc
 import { listTransactions } from '../transactions/coordinators.ts'
 import { describeProducers, writeMarker } from '../transactions/producers.ts'
 
-type Marker = Reservation['markers'][number] & {
+export type Marker = Reservation['markers'][number] & {
   /** False if the marker aborts a transaction that may be committed in other partitions. */
   readonly isDecided: boolean
 }

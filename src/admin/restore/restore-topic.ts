@@ -20,7 +20,7 @@ import { isRestoredFrom, restoredTopicId } from '../../protocol/restored-topic-i
 import { createTopic } from '../topic-changes.ts'
 import { alterDeletedReplicas, type DeletedTopic, type DeletedTopics, listDeletedTopics } from './deleted-topics.ts'
 import { type StagedGroups, stageGroupOffsets } from './group-offsets.ts'
-import { endIfHanging, missingMarkers } from './open-transactions.ts'
+import { endIfHanging, type Marker, missingMarkers } from './open-transactions.ts'
 import { type Copy, type PartitionPlan, planPartitions } from './partition-plan.ts'
 import { chooseRestore, lossOfOffsets, lossOfRecords, type RestoreChoice, type RestoreLoss } from './restore-choice.ts'
 import { isSwitched, parseMirror, topicMirrorKey } from '../../metadata/mirrors.ts'
@@ -136,7 +136,7 @@ async function restoreKept(
   const staged = await restore.stageOffsets(planned, existing)
   refuseUnlessAllowed(lossOfOffsets(staged))
 
-  const plans = dryRun ? planned : await restore.complete(planned, configs, replacedId)
+  const plans = dryRun ? await restore.preview(planned, configs) : await restore.complete(planned, configs, replacedId)
   return {
     groups: staged.groups,
     hasAllGroups: staged.isComplete,
@@ -187,6 +187,11 @@ async function repeated(
 /** The source or the seal ends a mirror's open transactions. A local marker would take the offset of a source record. */
 function isMirror(configs: Configs): boolean {
   return configs.some(({ name, value }) => name === topicMirrorKey && !isSwitched(parseMirror(value)))
+}
+
+/** An undecided transaction is aborted, although it may be committed in other partitions. */
+function withLossOf(markers: readonly Marker[], plan: PartitionPlan): PartitionPlan {
+  return markers.every((it) => it.isDecided) ? plan : { ...plan, mayLoseRecords: true }
 }
 
 function lossError(loss: RestoreLoss, name: string, cluster: DeletedTopics): AdminError {
@@ -306,6 +311,17 @@ class Restore {
     })
   }
 
+  /** Returns the plans with the losses that `complete` would add. */
+  async preview(planned: readonly PartitionPlan[], configs: Configs): Promise<readonly PartitionPlan[]> {
+    if (isMirror(configs)) return planned
+    const plans: PartitionPlan[] = []
+    for (const plan of planned) {
+      const markers = plan.source === undefined ? [] : await missingMarkers(this.client, plan.source, this.name)
+      plans.push(withLossOf(markers, plan))
+    }
+    return plans
+  }
+
   /** Creates the topic. Returns the plans with the markers that the logs have got. */
   async complete(planned: readonly PartitionPlan[], configs: Configs, replacedTopicId: Uuid): Promise<readonly PartitionPlan[]> {
     const endsTransactions = !isMirror(configs)
@@ -328,8 +344,7 @@ class Restore {
     if (source === null || source.openTransactions.length > openTransactions.length - markers.length)
       throw this.storageError(`broker ${broker} failed to end the open transactions of partition ${partition}`)
     for (const it of markers) if (!it.committed) this.abortedProducers.add(it.producerId)
-    const mayLoseRecords = plan.mayLoseRecords || markers.some((it) => !it.isDecided)
-    return { ...plan, source, isr: [broker], leaderEpoch: plan.leaderEpoch + 1, mayLoseRecords }
+    return { ...withLossOf(markers, plan), source, isr: [broker], leaderEpoch: plan.leaderEpoch + 1 }
   }
 
   private async endHangingTransactions({ source }: PartitionPlan): Promise<void> {

@@ -328,6 +328,15 @@ test('transactions that were open at the deletion end as their coordinator decid
   for (const id of [2, 3]) assert.deepEqual(world.bytesOf(id, 't', 0), world.bytesOf(1, 't', 0))
 })
 
+test('a dry run shows the possible loss of a transaction with an unknown outcome, and ends no transaction', async () => {
+  const { remove, restore, begin } = await transactionalCluster(1)
+  await begin('open')
+  await remove()
+  const mayLoseRecords = async (options: RestoreOptions) => (await restore(options)).partitions[0]?.mayLoseRecords
+  assert.deepEqual([await mayLoseRecords({ as: 'u', dryRun: true }), await mayLoseRecords({ dryRun: true })], [true, false])
+  assert.equal(await mayLoseRecords({ as: 'u' }), true)
+})
+
 test('a transaction that ends during the restore gets its marker, and an unknown outcome is reported', async (t) => {
   const { world, client, remove, begin, initProducer } = await transactionalCluster(1)
   const [endEarly, endCommitted, endAborted, endLate] = [await begin('early'), await begin('a'), await begin('b'), await begin('late')]
