@@ -18,6 +18,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import { isRestoredFrom, restoredTopicId } from '../../protocol/restored-topic-id.ts'
 import { createTopic } from '../topic-changes.ts'
+import { findHanging } from '../transactions/hanging.ts'
 import { alterDeletedReplicas, type DeletedTopic, type DeletedTopics, listDeletedTopics } from './deleted-topics.ts'
 import { type StagedGroups, stageGroupOffsets } from './group-offsets.ts'
 import { endIfHanging, type Marker, missingMarkers } from './open-transactions.ts'
@@ -172,7 +173,7 @@ async function repeated(
     pendingPartitions: ends.flatMap((it, at) => (it < 0 ? [at] : [])),
     hasSettings: true,
     abortedTransactions: 0,
-    hangingPartitions: [],
+    hangingPartitions: await hangingPartitionsOf(client, name, ends),
     partitions: topic.partitions
       .map(({ partitionIndex: partition, replicaNodes: replicas }) => ({
         partition,
@@ -181,6 +182,17 @@ async function repeated(
         mayLoseRecords: false,
       }))
       .sort((a, b) => a.partition - b.partition),
+  }
+}
+
+/** A run that was interrupted after it created the topic has not looked for these. Empty if the user may not look. */
+async function hangingPartitionsOf(client: AdminClient, topic: string, ends: readonly Offset[]): Promise<number[]> {
+  const withLeader = ends.flatMap((end, partition) => (end < 0 ? [] : [{ topic, partition }]))
+  try {
+    return [...new Set((await findHanging(client, withLeader)).map((it) => it.partition))]
+  } catch (error) {
+    if (error instanceof AdminError && error.code !== 'CANCELLED') return []
+    throw error
   }
 }
 

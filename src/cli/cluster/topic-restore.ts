@@ -71,6 +71,7 @@ function dataLoss(mayLoseRecords: boolean, replaced: RecordLoss): string {
 function printRepeat(context: Context, topic: Replacement): void {
   if (topic.otherIds.length > 0)
     context.note(`To replace it with another deleted topic, pass --keep-as <name> and --id: ${topic.otherIds.join(', ')}.`)
+  for (const warning of restoreWarnings(topic)) context.note(warning)
   context.print({ ...topic, restored: false }, () => [
     `Topic ${topic.name} is already restored. ${topic.keptAs === null ? 'Nothing was changed.' : `The replaced topic is kept as ${topic.keptAs}.`}`,
   ])

@@ -366,6 +366,8 @@ test('a transaction that ends during the restore gets its marker, and an unknown
   const { hangingPartitions, partitions } = await world.run(restoring)
   assert.deepEqual([hangingPartitions, partitions[0]?.mayLoseRecords], [[0], true])
   assert.deepEqual(await readCommitted(world), { lastStableOffset: 3, aborted: [0, 2] })
+  const repeat = await world.run(restoreTopic(world.admin(), 't'))
+  assert.deepEqual([repeat.alreadyRestored, repeat.hangingPartitions], [true, [0]])
 })
 
 type Cluster = Awaited<ReturnType<typeof cluster>>
