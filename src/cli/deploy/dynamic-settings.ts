@@ -1,11 +1,11 @@
 // Decides which settings "odradek apply" writes to the metadata log. A value there needs no restart, and also reaches a host that is away.
 //
 // The promise: such a value overrides the file of every broker, so a run writes it only if all hosts are meant to have it, and only if no
-// host outside --host may lack it. A value that an operator has set is changed only with --discard-edits. If the cluster does not respond,
-// nothing is written.
+// host outside --host may lack it. An operator's value that differs from the files is changed only with --discard-edits. One that equals
+// them counts as theirs. If the cluster does not respond, nothing is written.
 //
 // Without its dynamic value, a broker falls back to the file that it started with. A removed setting is therefore written as its default.
-// A value is deleted only if the hosts are meant to differ, and the caller waits until all of them run with their own.
+// A value is deleted only if the hosts have no common one, and the caller waits until all of them run with their own.
 import type { ClusterDefaults } from '../../admin/broker-settings.ts'
 import { unreachable } from '../../base/assert.ts'
 import { type ClusterWideSetting, clusterWideSettings } from '../../config/cluster-wide.ts'
@@ -30,7 +30,7 @@ export interface DynamicPlan {
   readonly deletions: string[]
   /** The keys of the files that need no restart. */
   readonly coveredKeys: string[]
-  /** `before` is the intended value. In a conflict, the intent changes the setting too. */
+  /** An operator has changed the intended value, `before`, to `after`. In a conflict, which stops the run, the intent changes it too. */
   readonly edits: (SettingChange & Pick<ClusterWideSetting, 'keys'> & { readonly isConflict: boolean })[]
   /** These keep their dynamic value until the cluster responds, or until a run includes the hosts that `--host` leaves out. */
   readonly postponed: string[]
@@ -75,7 +75,7 @@ type Situation =
   | 'outdated'
   /** The stored value is outdated, but a write would also reach the hosts outside --host. */
   | 'trial'
-  /** The hosts are meant to differ, so the stored value must go. */
+  /** The hosts have no common value, so the stored one must go. */
   | 'per-host'
   /** The cluster does not respond, and may have an outdated value of an earlier run. */
   | 'unreachable'

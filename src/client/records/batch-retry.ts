@@ -7,7 +7,7 @@
 //
 // A broker stores a producer's batches only in the order of their sequence numbers, and recognizes a retry by its first and last one.
 // A batch is *in doubt* if an attempt may have stored it, or may still do so. Such a batch is sent with the same records and numbers, or it
-// fails. Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
+// fails, unless a probe ends the doubt (`needs-probe`). Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
 import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
@@ -66,6 +66,7 @@ export interface ErrorFacts {
   /** The transactional producer is replacing the refused identity. */
   readonly awaitsIdentity: boolean
   readonly isTransactional: boolean
+  /** False in a transaction. */
   readonly sendsProbes: boolean
   readonly recordCount: number
   /** The batch is uncompressed only because an earlier one did not shrink. */

@@ -3,11 +3,12 @@
  * kinds of damage: invalid bytes in a segment, an offset gap between two segments, and a log that ends too early.
  *
  * Promise: no retained record below the recovery point is removed, and no offset below it is assigned again. Above it, the log ends at the
- * damage only if the crash explains it: a power loss explains any damage, and a process crash only an incomplete last write. All other
- * damage is corruption: the files stay, and the log reports it or refuses to open.
+ * damage only if the crash explains it: a power loss explains any damage, and a process crash only an incomplete last write. Any other
+ * loss of records is corruption: the files stay, and the log reports it or refuses to open.
  *
  * Above the recovery point, three faults pass for a crash, and the log ends before them: corruption together with a power loss, the loss of
- * whole batches at the end of the log, and a gap in a compacted log. Below it, a gap passes for compaction until a read reaches it.
+ * whole batches at the end of the log, and a gap in a compacted log that the cleaner cannot have left. Below it, a gap passes for compaction
+ * until a read reaches it.
  */
 import { assert } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
@@ -64,7 +65,10 @@ export type SegmentGap =
   | 'corrupt'
   /** No crash has caused the gap, and compaction may have. The log continues. If records are lost, a read of them reports that. */
   | 'not-from-crash'
-  /** The segment has lost unflushed batches, although a later one reached the disk. The log ends before the gap. */
+  /**
+   * The segment has lost unflushed batches, although a later one reached the disk. The log ends before the gap. If that end is below the
+   * recovery point, `hasLostDurableEnd` then reports corruption.
+   */
   | 'unflushed'
 
 export function classifyGap(facts: GapFacts): SegmentGap {

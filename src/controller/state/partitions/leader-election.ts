@@ -11,6 +11,7 @@ import { type LastIsr, membersOf } from '../../../metadata/last-isr.ts'
 import type { ChangeContext, Election } from './partition-target.ts'
 
 export interface ElectionFacts {
+  /** `unclean` comes from the topic's config, and `any` from an operator. `online` and `preferred` ask for a clean election. */
   readonly election: Election
   /** The leader before the change, or NO_NODE. */
   readonly leader: NodeId
@@ -47,7 +48,7 @@ export type Situation =
   /** A comparison of the logs will make a better choice than this file can. */
   | 'awaits-log-comparison'
   // Unclean elections
-  /** The logs have been compared. */
+  /** The logs have been compared. The caller says whether the comparison has shown that nothing is lost. */
   | 'most-complete-log'
   /** Without ELR, the last ISR member is back after a possible loss. */
   | 'last-isr-member'

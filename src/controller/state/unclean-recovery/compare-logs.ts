@@ -9,9 +9,14 @@
 //
 // Beyond these faults, a loss may go unreported. For example, a log that has lost its oldest records looks as if they were deleted.
 //
-// A log is *intact* if its replica was last in sync, and nothing shows damage. It is *complete* if the metadata also proves that the replica
-// had every committed record. The rule: rank the logs by last epoch and length, and drop those that two others outvote. Without a complete
-// log, the first one wins. Otherwise the first intact one does, unless a higher one is longer and undamaged. `Situation` gives the verdict.
+// A log is *intact* if its replica was last in sync, and nothing casts doubt on it (`isIntact`). It is *complete* if the metadata also proves
+// that the replica had every committed record. The rule has three steps:
+//
+//  1. Rank the logs: those that reach every log start offset, then by last epoch, then by length.
+//  2. Drop each log that two others outvote: it is shorter and alone in its last epoch, or no complete log confirms that epoch.
+//  3. Without a complete log, the first one wins. Otherwise the first intact one does, unless a higher one is longer and undamaged.
+//
+// `Situation` gives the verdict. `election-timing.ts` decides whether to act on it, or to wait for more logs.
 import { assert } from '../../../base/assert.ts'
 import type { Epoch, NodeId, Offset } from '../../../base/units.ts'
 import { type LastIsr, membersOf } from '../../../metadata/last-isr.ts'
@@ -57,7 +62,8 @@ export interface ComparisonFacts {
 
 /**
  * - `complete`: nothing is lost. The election is clean.
- * - `partial`: nothing is lost, but a log was not considered. Its replica sets aside any records that the winner lacks.
+ * - `partial`: nothing is lost, but a log was not considered. The election is clean. That log's replica keeps any records that the winner
+ *   lacks on its disk, without serving them.
  * - `lossy`: committed records may be lost. The election is unclean.
  */
 export type Verdict = 'complete' | 'partial' | 'lossy'
