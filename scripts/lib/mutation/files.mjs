@@ -28,7 +28,7 @@ export const testsByFile = {
   'src/broker/retention/agreed-limits.ts': ['src/broker/retention/agreed-limits.test.ts'],
   'src/broker/tiered-storage/topics/stored-offsets.ts': ['src/broker/tiered-storage/topics/stored-offsets.test.ts'],
 
-  // How a transaction ends after a move or a loss
+  // How a moved transaction ends
   'src/coordinators/transactions/moved-transaction.ts': ['src/coordinators/transactions/moved-transaction.test.ts'],
   'src/coordinators/transactions/moved-producers.ts': ['src/coordinators/transactions/moved-transaction.test.ts'],
 
