@@ -271,6 +271,24 @@ for (const isStored of [false, true]) {
   })
 }
 
+test('a transaction fails instead of filling the sequence up to a later batch in doubt', () => {
+  const settings = { name: 't', compressor: new Compressor('none'), isTransactional: true, sendsProbes: false, batchBytesMax: 9_000 }
+  const queue = new PartitionQueue(settings, 0)
+  const outcomes = new Map<number, unknown>()
+  const onOutcome = (number: number, _: unknown, outcome: unknown): void => void outcomes.set(number, outcome)
+  const delivery = { deadline: Infinity, cancellation: null, awaitsSentRecords: false, onStored: onOutcome, onFailed: onOutcome }
+  const record = { key: null, value: Buffer.alloc(10), headers: [] }
+  const send = (...numbers: readonly number[]): ProduceBatch => {
+    for (const number of numbers) queue.append(record, encodedBytes(record), 0, delivery, number)
+    return queue.take('', identity, 0) ?? assert.fail('the batch is not sent')
+  }
+  queue.onOutcome(send(0), { errorCode: ErrorCode.NONE, baseOffset: 0 }, 0)
+  const [refused, late] = [send(1, 2), send(3)]
+  queue.onOutcome(refused, { errorCode: ErrorCode.MESSAGE_TOO_LARGE }, 0)
+  queue.onOutcome(late, { errorCode: ErrorCode.NETWORK_EXCEPTION }, 0)
+  assert.deepEqual([...outcomes.values()], [0, 'no', 'no', 'unknown'])
+})
+
 test('inconsistent responses fail no assertion, and each record gets one outcome', () => {
   forEachRun(300, faults, (run) => assert.equal(run.outcomes.size, recordCount))
 })
