@@ -14,6 +14,7 @@ import { leaderSizes, summarizeTopic } from '../topic-details.ts'
 import { nameOf } from '../topics.ts'
 import { captureSettings } from './cluster-settings.ts'
 import { checkSameCluster, Copier, type Job } from './copier.ts'
+import { doubtAboutDeletions } from './cut-barrier.ts'
 import { takeCut, takeCutWithoutNewTopics } from './cut.ts'
 import { readEvidence, readMirrors, restoringOmissions, restoringTopics, withoutRestoring } from './evidence.ts'
 import { asOnlyRun, type RunWaitOptions } from './heartbeat.ts'
@@ -256,7 +257,10 @@ class Capture {
       const voidReason = await copier.copy(this.jobs)
       if (voidReason !== null) return voidReason
     }
-    this.topics = this.topics.filter((it) => deleted?.has(it.name) !== true)
+    const denied = this.topics.filter((it) => deleted?.has(it.name) === true)
+    const doubt = await copier.patiently(() => doubtAboutDeletions(client, denied))
+    if (doubt !== null) return doubt
+    this.topics = this.topics.filter((it) => !denied.includes(it))
     await copier.flush(copiesOf(this.topics))
     const [damaged] = await mergePieces(this.run, copiesOf(this.topics).filter(isInCut), {
       pace: (bytes) => copier.pace(bytes),

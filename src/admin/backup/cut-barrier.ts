@@ -26,7 +26,7 @@ export interface CutScope {
   readonly topicIds: ReadonlyMap<string, Uuid>
   readonly isRelevant: (topic: string) => boolean
   readonly isReadable: (at: TopicPartition) => boolean
-  /** Collects the topics that are deleted during the cut. With null, a deletion voids the cut. */
+  /** Collects the topics that a broker denies during the cut, for `doubtAboutDeletions`. With null, a deletion voids the cut. */
   readonly deleted: Set<string> | null
 }
 
@@ -74,6 +74,23 @@ export async function agreedLeaders(client: AdminClient, scope: CutScope, earlie
 export async function topicNamesOfAllBrokers(client: AdminClient): Promise<string[]> {
   const { responses } = await metadataOfAllBrokers(client)
   return [...new Set(responses.flatMap(({ topics }) => topics.flatMap((it) => it.name ?? [])))].sort()
+}
+
+/**
+ * The reason why `deleted` cannot count as deleted, or null. A broker with stale metadata denies a live topic, so a deletion counts only if
+ * no broker lists the topic any more.
+ */
+export async function doubtAboutDeletions(
+  client: AdminClient,
+  deleted: readonly { readonly name: string; readonly id: Uuid }[],
+): Promise<string | null> {
+  if (deleted.length === 0) return null
+  const { responses } = await metadataOfAllBrokers(client)
+  // A Kafka broker that has just started lists no brokers.
+  if (responses.length === 0) return 'no broker has confirmed the deletion of a topic'
+  const listed = responses.flatMap((it) => it.topics)
+  const live = deleted.find(({ name, id }) => listed.some((it) => it.name === name && it.topicId === id))
+  return live === undefined ? null : `the brokers disagree on whether topic ${live.name} exists`
 }
 
 async function metadataOfAllBrokers(client: AdminClient) {

@@ -167,6 +167,32 @@ test('steady topic deletion does not prevent a backup', async () => {
   assert.deepEqual([topics.length, omissions], [9, ['These topics are missing, because they were deleted during the cut: old-5.']])
 })
 
+test('a broker with stale metadata does not make a live topic count as deleted', async () => {
+  const { world, admin, backUp, produce } = await setUp(1)
+  const client = world.admin()
+  const send = client.connections.send.bind(client.connections)
+  let staleResponses = 0
+  let hasCut = false
+  client.connections.send = async (endpoint, api, body, options) => {
+    // Each cut has a record to copy.
+    if (api.name === 'ListGroups') {
+      const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch({ timestamp: 0 }, [{ key: null, value: null }]) }] }]
+      await admin.toBroker(1, apis.produce, { acks: -1, timeoutMs: 5_000, topicData }, { versionMax: 11 })
+      hasCut = true
+    }
+    const response = await send(endpoint, api, body, options)
+    const isOfCopier = api.name === 'Metadata' && options?.isMonitored === true
+    if (!isOfCopier || !hasCut || staleResponses === 6) return response
+    staleResponses += 1
+    hasCut = false
+    const topics = [{ name: 't', topicId: NO_UUID, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }]
+    return { ...response, topics }
+  }
+  await produce('t')
+  const { ends, omissions } = await backUp({}, client)
+  assert.deepEqual([staleResponses, ends, omissions], [6, { t: 8 }, []])
+})
+
 test('exclusions keep the settings and the series, and exact names win over patterns', async () => {
   const { world, admin, backUp } = await setUp(1, { 'a.b': [1], 'a-b': [1] })
   await world.run(alterQuotas(admin, { user: 'alice' }, new Map([['consumer_byte_rate', 3_000]])))
