@@ -7,7 +7,8 @@
 // Beyond the promise:
 // - Headers are not authenticated. A forged one can make a run without a passphrase store readable records, but only by denying every key or
 //   by claiming the exemption, of which each run warns. Without --no-encrypt, a run with a passphrase encrypts while any header shows a key.
-// - If no manifest with a key is readable, no passphrase can be checked. The run warns of each such manifest, and creates a key.
+// - If every manifest with a key is corrupt or of a newer format, no passphrase can be checked. The run warns of each, and creates a key.
+//   If a manifest may become readable again, passphrase.ts refuses the run instead.
 //
 // A *series* is the backups of one cluster and one selection of topics. The passphrase also encrypts a backup's SCRAM *users*.
 //

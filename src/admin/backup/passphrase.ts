@@ -19,7 +19,7 @@ import type { BackupSummary, Manifest } from './manifest.ts'
 import { RecordCipher } from './record-cipher.ts'
 import { type BackupDeps, isMissing, isUnreadable, Repository } from './repository.ts'
 import { isWorse, readBackups, type Series, seriesOf } from './series.ts'
-import { readSummaries } from './summaries.ts'
+import { readSummaries, type UnreadableBackup } from './summaries.ts'
 
 export interface PassphraseOptions {
   /** Encrypts the users' credentials, which are left out without it. */
@@ -39,12 +39,16 @@ export interface RunKeys extends Pick<Manifest, 'isPlainByChoice'> {
   readonly usersSalt?: string | undefined
 }
 
-/** @throws AdminError if the passphrase is missing or wrong */
+/**
+ * `unreadable` has the backups without a readable header.
+ * @throws AdminError if the passphrase is missing or wrong, or cannot be checked now
+ */
 export async function chooseKeys(
   repository: Repository,
   options: PassphraseOptions & Series,
   backups: readonly BackupSummary[],
   checkpoints: readonly BackupSummary[],
+  unreadable: readonly UnreadableBackup[],
 ): Promise<RunKeys> {
   const { passphrase = '', encrypts, onWarning } = options
   const series = seriesOf(options)
@@ -58,12 +62,12 @@ export async function chooseKeys(
       onWarning?.('This series stores readable records, because a run had --no-encrypt. Pass --encrypt to end that.')
       return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: true }
     case 'encrypted':
-      return encryptingKeys(repository, headers, passphrase, options)
+      return encryptingKeys(repository, headers, unreadable, passphrase, options)
     case 'newly-encrypted':
       onWarning?.(
         `The location is encrypted (backup ${storage.encryptedId}), so this series now needs its key. To keep it plain, pass --no-encrypt.`,
       )
-      return encryptingKeys(repository, headers, passphrase, options)
+      return encryptingKeys(repository, headers, unreadable, passphrase, options)
     case 'flag-needs-passphrase':
       throw refusal('--encrypt needs a passphrase. Pass --passphrase-file.')
     case 'location-needs-passphrase':
@@ -83,7 +87,7 @@ async function plainKeys(
   { isNewPassphrase, onWarning }: PassphraseOptions,
 ): Promise<RunKeys> {
   if (passphrase === '') return { cipher: null }
-  const manifest = await newestWithSecrets(repository, previousCandidates(headers, false), onWarning)
+  const manifest = await newestWithSecrets(repository, previousCandidates(headers, false), (it) => onWarning?.(ignoredText(it)))
   if (manifest === null) return { cipher: null }
   if (opens(passphrase, manifest)) return { cipher: null, usersSalt: manifest.settings.users?.salt }
   if (isNewPassphrase !== true) throw wrongPassphrase(manifest)
@@ -93,12 +97,20 @@ async function plainKeys(
 async function encryptingKeys(
   repository: Repository,
   headers: readonly Header[],
+  unreadableHeaders: readonly UnreadableBackup[],
   passphrase: string,
   { oldPassphrase, isNewPassphrase = false, onWarning }: PassphraseOptions,
 ): Promise<RunKeys> {
   const { entropy } = repository.deps.ports
-  const manifest = await newestWithSecrets(repository, previousCandidates(headers, true), onWarning)
-  if (manifest === null) return { cipher: RecordCipher.create(passphrase, entropy) }
+  const unreadable = [...unreadableHeaders]
+  const manifest = await newestWithSecrets(repository, previousCandidates(headers, true), (it) => {
+    unreadable.push(it)
+    onWarning?.(ignoredText(it))
+  })
+  if (manifest === null) {
+    if (!isNewPassphrase) checkNoKeyIsHidden(unreadable)
+    return { cipher: RecordCipher.create(passphrase, entropy) }
+  }
   const opensWith = openerOf(manifest, passphrase, oldPassphrase)
   const usersSalt = opensWith === 'passphrase' ? manifest.settings.users?.salt : undefined
   const hasOldPassphrase = oldPassphrase !== undefined
@@ -126,6 +138,20 @@ async function encryptingKeys(
     default:
       return unreachable(choice)
   }
+}
+
+/** Failing reads and archiving can end. With a new key, a mistyped passphrase would by then have replaced the right one. */
+function checkNoKeyIsHidden(unreadable: readonly UnreadableBackup[]): void {
+  const hidden = unreadable.find((it) => it.code === 'KAFKA_STORAGE_ERROR')
+  if (hidden === undefined) return
+  throw refusal(
+    `The passphrase cannot be checked, because backup ${hidden.id} is unreadable and may have the key. ` +
+      'Run the command again when it is readable. To create a new key and copy all records again, pass --new-passphrase once.',
+  )
+}
+
+export function ignoredText({ message }: UnreadableBackup): string {
+  return `${message} This run ignores that backup.`
 }
 
 function openerOf(manifest: Manifest, passphrase: string, oldPassphrase: string | undefined): KeyFacts['opensWith'] {
@@ -228,11 +254,11 @@ function opens(passphrase: string, { encryption, settings: { users } }: Manifest
 async function newestWithSecrets(
   repository: Repository,
   files: readonly { readonly id: string; readonly kind?: Header['kind'] }[],
-  onWarning?: PassphraseOptions['onWarning'],
+  onUnreadable?: (backup: UnreadableBackup) => void,
 ): Promise<Manifest | null> {
   for (const { id, kind } of files.toReversed()) {
     const manifest = await repository.readManifest(id, kind).catch((error: unknown) => {
-      if (isUnreadable(error)) onWarning?.(`${error.message} This run ignores that backup.`)
+      if (isUnreadable(error)) onUnreadable?.({ id, code: error.code, message: error.message })
       else if (!isMissing(error)) throw error
     })
     if (manifest && (manifest.encryption ?? manifest.settings.users)) return manifest

@@ -26,7 +26,7 @@ import {
   objectsOf,
 } from './manifest.ts'
 import type { PieceContent } from './packs.ts'
-import { chooseKeys, hasKey, hasOnlyPlainObjects, type PassphraseOptions } from './passphrase.ts'
+import { chooseKeys, hasKey, hasOnlyPlainObjects, ignoredText, type PassphraseOptions } from './passphrase.ts'
 import { type Catalog, isUsable, type Repository, type StoredObjects } from './repository.ts'
 import { judge, previousOf, readBackups, readIfIntact, seriesOf, standardsFor, withDurations } from './series.ts'
 import { noSettings } from './settings-format.ts'
@@ -331,15 +331,18 @@ export async function openLocation(repository: Repository, options: RunOptions) 
   // 0.6.0 wrote plain backups into encrypted locations, so the key may be before any number of them.
   const decidesKey = (it: BackupSummary): boolean => hasKey(it) || it.isPlainByChoice !== undefined
   const { backups, unreadable } = await readBackups(repository, catalog, (it) => isOwn(it) && decidesKey(it))
-  for (const { message } of unreadable) options.onWarning?.(`${message} This run ignores that backup.`)
+  for (const backup of unreadable) options.onWarning?.(ignoredText(backup))
   // A header that denies the encryption is not authenticated, so a run that can encrypt also reads the older ones.
   const unread = new Map(passphrase && encrypts !== false && !backups.filter(isOwn).some(hasKey) ? catalog.manifest : [])
   for (const { id } of [...backups, ...unreadable]) unread.delete(id)
-  const { summaries: older } = await readSummaries(repository, unread, 'manifest')
+  const { summaries: older, unreadable: olderUnreadable } = await readSummaries(repository, unread, 'manifest')
   const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
   const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
   repository.passphrase = passphrase
-  const { cipher, ...keys } = await chooseKeys(repository, options, [...older, ...backups], checkpoints)
+  const { cipher, ...keys } = await chooseKeys(repository, options, [...older, ...backups], checkpoints, [
+    ...olderUnreadable,
+    ...unreadable,
+  ])
   const newest = unreadable.at(-1)?.id
   const mayHideKey = newest !== undefined && (passphrase ? backups.every((it) => it.id < newest) : backups.length === 0)
   if (mayHideKey && cipher === null && encrypts === undefined && !(await hasOnlyPlainObjects(repository)))

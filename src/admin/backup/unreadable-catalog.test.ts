@@ -50,3 +50,23 @@ for (const problem of ['unavailable', 'archived'] as const)
     failReads(at, '.alive', problem)
     assert.equal(await at.run(asOnlyRun(at.repository, { clusterId: 'cluster', selection: null }, {}, () => Promise.resolve('ran'))), 'ran')
   })
+
+for (const failing of ['every read', 'the read after its header'])
+  test(`a run creates no second key by itself while ${failing} of the only encrypted backup fails`, async () => {
+    const at = new Location()
+    await at.backUp()
+    const first = await at.backUp({ passphrase: 'first', encrypts: true })
+    const failFirst = (): void => {
+      let reads = failing === 'every read' ? 1 : 0
+      at.bucket.fault = ({ operation, key }) =>
+        operation === 'get' && key.endsWith(`${first.id}.manifest`) && reads++ > 0 ? { problem: 'unavailable' } : null
+    }
+    const mistyped = { passphrase: 'frist', encrypts: true }
+    failFirst()
+    await assert.rejects(at.backUp(mistyped), /passphrase cannot be checked.*--new-passphrase/)
+    at.bucket.fault = () => null
+    await assert.rejects(at.backUp(mistyped), /does not open/)
+    failFirst()
+    assert.notEqual((await at.backUp({ ...mistyped, isNewPassphrase: true })).encryption?.salt, first.encryption?.salt)
+    await at.backUp(mistyped)
+  })
