@@ -34,3 +34,9 @@ test('a start that finds damage also removes a claim that it cannot read', async
   await keeper.load(thisRun, true)
   assert.equal(disk.exists(claimPath), false)
 })
+
+test('a start that finds damage inherits no claim, and removes it', async () => {
+  const { disk, keeper } = setUp(0)
+  assert.deepEqual((await keeper.load(thisRun, true)).incarnationIds, [])
+  assert.equal(disk.exists(claimPath), false)
+})

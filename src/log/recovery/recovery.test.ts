@@ -232,3 +232,15 @@ test('a segment that is missing or too short after a process crash is reported, 
     assert.ok(segmentFiles(disk).equals(before))
   }
 })
+
+test("after a process crash, a gap between the segments of a cleaned log is not corrupt, and stays if it may be the cleaner's", async () => {
+  for (const [cleanedOffset, logEndOffset] of [
+    [4, 6],
+    [3, 2],
+  ] as const) {
+    const log = await logOf([0, 1], [2, 3], [4, 5])
+    log.world.disk.remove(segmentPath(2))
+    const loaded = await load(log, { recoveryPoint: 1, pageCacheSurvived: true, cleanedOffset })
+    assert.deepEqual([loaded.suspectedCorruption, loaded.logEndOffset], [null, logEndOffset])
+  }
+})

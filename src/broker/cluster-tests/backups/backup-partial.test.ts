@@ -136,6 +136,24 @@ test('a corrupt partition keeps its copy, whether the broker or the run notices'
   }
 })
 
+test('a copy starts again if the leader reports a diverging epoch', async () => {
+  const { world, backUp, produce } = await setUp(1)
+  await produce('t')
+  const first = await backUp()
+  const client = world.admin()
+  const send = client.connections.send.bind(client.connections)
+  let fetches = 0
+  client.connections.send = async (endpoint, api, body, options) => {
+    const response = await send(endpoint, api, body, options)
+    if (api.name !== 'Fetch' || fetches++ > 0) return response
+    for (const it of (response as unknown as FetchResponse).responses.flatMap(({ partitions }) => partitions))
+      Object.assign(it, { records: null, divergingEpoch: { epoch: 0, endOffset: 0 } })
+    return response
+  }
+  const { ends, copiedBytes } = await backUp({}, client)
+  assert.deepEqual([ends, copiedBytes], [first.ends, first.copiedBytes])
+})
+
 test('coordinators that cannot load their state cost only the latest offsets', async () => {
   const { world, backUp, consume } = await setUp(1)
   await consume('t', 1)
