@@ -63,6 +63,19 @@ test('a plan does not remove the last backup if the kept one has gone meanwhile'
   assert.deepEqual((await at.run(pruneBackups(at.store, at.deps, plan))).kept, [a.id])
 })
 
+test('a plan removes no backup or run that has expired after it was made', async () => {
+  const at = new Location()
+  const [a, b] = [await at.backUp(), await at.backUp()]
+  const run = await at.run(at.start({ clusterId: 'other' }))
+  const plan = await at.run(planPrune(at.store, at.deps, { keepLast: 1 }))
+  await at.backUp()
+  await at.clock.advance(2 * dayMs)
+  const confirmed = await at.run(pruneBackups(at.store, at.deps, plan))
+  assert.deepEqual([confirmed.removed, confirmed.abandonedRuns], [[a.id], []])
+  const next = await at.run(prune(at, { keepLast: 1 }))
+  assert.deepEqual([next.removed, next.abandonedRuns], [[b.id], [run.id]])
+})
+
 test('a damaged backup does not displace a whole one', async () => {
   const at = new Location()
   const [a, b, c] = [await at.backUp(), await at.backUp(), await at.backUp()]

@@ -30,6 +30,15 @@ for (const problem of ['unavailable', 'archived'] as const)
     assert.equal((await at.run(pruneBackups(at.store, at.deps, removal))).objectCount, 1)
   })
 
+test('prune keeps a backup whose manifest becomes unavailable after its header was read', async () => {
+  const at = new Location()
+  const [bad, expired] = [await at.backUp(), await at.backUp(), await at.backUp()]
+  const onReading = () => failReads(at, `${bad.id}.manifest`)
+  const { removed, warnings } = await at.run(planPrune(at.store, at.deps, { keepLast: 1, onReading }))
+  assert.deepEqual(removed, [expired.id])
+  assert.match(warnings.join(), new RegExp(`${bad.id} stays, because its topics are unknown`))
+})
+
 test('a run does not skip a manifest in an outage, or for lack of rights', async () => {
   const at = new Location()
   await at.backUp()
