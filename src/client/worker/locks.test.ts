@@ -5,9 +5,11 @@ import { createQueue } from '../../admin/queues/create-queue.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { shareAcknowledgeRequest, shareAcknowledgeResponse } from '../../protocol/messages/share-acknowledge.ts'
 import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
-import type { Tagged } from '../../protocol/schema.ts'
+import type { Message, Tagged } from '../../protocol/schema.ts'
 import { claimResultsField } from '../../protocol/share-claims.ts'
 import { startCluster, useOlderBrokers } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
@@ -175,6 +177,30 @@ test('a late completion is not confirmed after another worker has put the job of
   await until(() => outcomes().length > 0)
   const settled = [...other.events, ...events].flatMap((it) => (it.type === 'job-settled' ? `${it.outcome} ${it.confirmed}` : []))
   assert.deepEqual(settled, ['delayed true', 'completed false'])
+})
+
+test('an offset below the start offset does not repeat the jobs that share its request', async (t) => {
+  const { world, client, events, until, outcomes } = await start()
+  const offsets: number[] = []
+  client.work('jobs', { ...options, concurrency: 4 }, (job) => offsets.push(job.offset))
+  await until(() => outcomes().length === 1)
+  const toLeader = Reflect.get(ClusterView.prototype, 'toLeader') as (...args: unknown[]) => Promise<unknown>
+  const errorCodes: number[] = []
+  t.mock.method(ClusterView.prototype, 'toLeader', async function (this: ClusterView, ...args: unknown[]) {
+    if (!args.includes(clientApis.shareAcknowledge)) return toLeader.apply(this, args)
+    const { topics } = args[args.indexOf(clientApis.shareAcknowledge) + 1] as Message<typeof shareAcknowledgeRequest>
+    const [batch] = topics[0]?.partitions[0]?.acknowledgementBatches ?? []
+    if (batch !== undefined && batch.lastOffset > batch.firstOffset) Object.assign(batch, { firstOffset: 0 })
+    const response = (await toLeader.apply(this, args)) as Message<typeof shareAcknowledgeResponse>
+    errorCodes.push(...response.responses.flatMap((it) => it.partitions).map((it) => it.errorCode))
+    return response
+  })
+  await world.run(Promise.all(['a', 'b', 'c'].map((value) => client.send('jobs', { value }))))
+  await world.clock.advance(2 * lockMs)
+  const confirmed = events.flatMap((it) => (it.type === 'job-settled' && it.confirmed ? it.offset : []))
+  assert.ok(errorCodes.includes(ErrorCode.INVALID_RECORD_STATE))
+  assert.deepEqual(offsets, [0, 1, 2, 3])
+  assert.deepEqual(confirmed, offsets)
 })
 
 test('a worker takes no other job while one runs alone', async (t) => {
