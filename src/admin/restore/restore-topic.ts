@@ -185,7 +185,7 @@ async function repeated(
   }
 }
 
-/** A run that was interrupted after it created the topic has not looked for these. Empty if the user may not look. */
+/** A run that was interrupted after it created the topic has not looked for these. Empty if the search fails, as without the rights. */
 async function hangingPartitionsOf(client: AdminClient, topic: string, ends: readonly Offset[]): Promise<number[]> {
   const withLeader = ends.flatMap((end, partition) => (end < 0 ? [] : [{ topic, partition }]))
   try {
