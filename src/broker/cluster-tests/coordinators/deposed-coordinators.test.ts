@@ -26,7 +26,7 @@ async function startCluster(options: ClusterWorldOptions = {}, properties: Reado
     nodes,
     1,
     { ...registryProperties, ...properties },
-    { ...options, metadataDelayMs: (id) => (lagging.has(id) ? 60_000 : 0) },
+    { ...options, metadataDelayMs: (id) => (lagging.has(id) ? 120_000 : 0) },
   )
   await world.startAll()
   const controller = world.activeController()
@@ -118,7 +118,8 @@ for (const [quorum, move] of [
 
     cluster.lagging.add(old)
     await moves[move](cluster)
-    await world.until(() => topics.every((it) => world.leaderOf(it, 0) === successor), 30_000)
+    // The old leader never learns of a reassignment, so the controller waits 60 s for its confirmation.
+    await world.until(() => topics.every((it) => world.leaderOf(it, 0) === successor), 65_000)
     await world.clock.advance(500)
     const records = buildBatch({ ...producer, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }, [{ value: null }])
     const write = { transactionalId, acks: -1, timeoutMs: 1_000, topicData: [{ name: 't', partitionData: [{ index: 0, records }] }] }
