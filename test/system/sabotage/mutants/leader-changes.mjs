@@ -108,7 +108,11 @@ export const leaderChangeMutants = [
     history: roundTrip,
     rule: 'REP-18',
     edits: [
-      { file: 'controller/state/partitions/reassignments.ts', find: 'state.transferReadiness.has(partition.leader)', replace: 'false' },
+      {
+        file: 'controller/state/partitions/reassignments.ts',
+        find: '...target, election, awaitsLeader }',
+        replace: '...target, election }',
+      },
     ],
     detectors: [plannedWork('removeLeader')],
   },
