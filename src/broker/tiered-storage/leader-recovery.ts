@@ -9,11 +9,10 @@ import { manifestKey, parseObjectKey, type RemoteSegment } from '../../log/remot
 import { corruptRangeOf, readBack } from '../../log/remote/read-back.ts'
 import { loadIndexes, loadManifest, loadProducerSnapshot } from '../../log/remote/segment-objects.ts'
 import { abortMarkers } from '../../log/seal.ts'
-import { followsSource } from '../replicas/features/mirror-rules.ts'
 import type { TieredReplica } from './context.ts'
 import { type FolderContents, isDamage } from './partition-listing.ts'
 import { impliedLogStart } from './tiering-rules.ts'
-import { mirrorStateOf, tiersOf } from '../replicas/features/replica-features.ts'
+import { tiersOf } from '../replicas/features/replica-features.ts'
 
 /** The partition is unavailable during the check. Local records that remain unchecked are set aside. */
 const readBackMsMax: Millis = 30_000
@@ -47,7 +46,7 @@ export async function maybeRecordElection(tiered: TieredReplica): Promise<void> 
 
 /** The epoch of the last unclean election, if this leader still has to store it. */
 export function unstoredElection({ hosted, listing, context }: TieredReplica): Epoch | null {
-  if (!(hosted.isLeader || tiersOf(hosted).awaitsBucket) || followsSource(mirrorStateOf(hosted))) return null
+  if (!(hosted.isLeader || tiersOf(hosted).awaitsBucket) || !hosted.extension.hasOwnEpochs) return null
   const { elections, lostHistories } = listing.contents
   const uncleanEpoch = context.replicas.image.partition(hosted.topicId, hosted.partition)?.uncleanEpoch ?? NO_EPOCH
   const epoch = Math.max(uncleanEpoch, lostHistories.at(-1)?.beforeEpoch ?? NO_EPOCH)

@@ -11,9 +11,8 @@ import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
-import { followsSource } from '../replicas/features/mirror-rules.ts'
 import { findLastCommit } from './last-commit.ts'
-import { mirrorReplicaOf, mirrorStateOf } from '../replicas/features/replica-features.ts'
+import { mirrorReplicaOf } from '../replicas/features/replica-features.ts'
 
 export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
@@ -79,7 +78,7 @@ export class MarkerWriter {
     const { topic } = partition
     if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(partition.partition, marker)
     // A client can add such a partition to its transaction, but cannot write to it.
-    if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && followsSource(mirrorStateOf(partition)))) return ErrorCode.NONE
+    if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && !partition.extension.hasOwnEpochs)) return ErrorCode.NONE
     const deadline = clock.mono() + view.config.requestTimeoutMs
     return appendAndCommit(this.deps, partition, deadline, () => {
       // Before the seal, the marker could end a mirrored transaction that has the same producer id.

@@ -8,6 +8,7 @@ import { done, type Outcome, refused } from '../outcome.ts'
 import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
 import { changeContext, type ControllerState, partitionsAt, type RecordBatch, topicRules, uncleanElectionAllowed } from '../state.ts'
 import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
+import { canCommit } from './next-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
 type AlterRequest = ControllerRequest<'alterPartitionReassignments'>
@@ -112,7 +113,7 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
   }
   // A new replica that leads is removed like any leader, when the ISR has its acks=1 records. That removal needs the minimum ISR.
   const { leader } = partition
-  const hasMinIsr = isr.length >= Math.min(topicRules(state, topic).minIsr, replicas.length)
+  const hasMinIsr = canCommit(isr, replicas, topicRules(state, topic).minIsr)
   if (partition.addingReplicas.includes(leader) && hasMinIsr)
     return { replicas: [...replicas, leader], isr: [...isr, leader], adding: [], removing: [leader] }
   return { replicas, isr, adding: [], removing: [] }
