@@ -622,7 +622,7 @@ export class SharePartition {
     return copiesBackoffs && freeCapacity > CROWDED_RECORDS / 2
   }
 
-  /** A note is about one job, so each noted offset gets a range of its own. A split changes no state, whoever holds the range. */
+  /** A note is about one job, so each noted offset gets a range of its own. A split changes no state, even in another member's range. */
   private isolateNoted({ delays, errors, lastAttempts }: ReleaseNotes): void {
     for (const noted of [delays, errors, lastAttempts]) {
       for (const offset of noted?.keys() ?? NO_RANGES) this.records.isolate(offset, offset)
