@@ -189,7 +189,8 @@ export const logEvents = {
     'log-directory-has-room': 'A full log directory accepts records again.',
     'log-directory-slow':
       'Fsyncs take longer than `odradek.log.dir.slow.sync.ms`. See [a slow disk](../operations/recovery.md#a-slow-disk).',
-    'log-directory-stalled': 'An fsync does not end, so replicas leave their ISRs. See [a stalled disk](failover.md#a-disk-stalls).',
+    'log-directory-stalled':
+      'An fsync does not end, so replicas leave their ISRs. See [a stalled disk](../concepts/failover.md#a-disk-stalls).',
     'log-directory-hung': 'A disk call blocks the broker. Repeats every 10 s. See [a hung disk](../operations/recovery.md#a-hung-disk).',
     'log-directory-fast': 'A slow log directory has recovered.',
     'log-directory-not-measured': 'The free space of a log directory could not be read.',
@@ -255,7 +256,7 @@ export const logEvents = {
       'Records that may have been committed were set aside. See [set-aside records](../operations/recovery.md#set-aside-records).',
     'set-aside-erased': 'Set-aside records were erased. The line names the principal, or the replica that replaced them.',
     'replica-starts-over':
-      'A follower copies a compacted partition again, because it [may have missed tombstones or transaction markers](guarantees.md#compacted-replicas).',
+      'A follower copies a compacted partition again, because it [may have missed tombstones or transaction markers](../concepts/guarantees.md#compacted-replicas).',
     'replica-set-aside': 'A corrupt replica was renamed to `-stray` and is fetched again.',
     'replica-irreplaceable': 'A corrupt or incomplete replica cannot be replaced, because no other replica is in sync.',
     'index-rotten': 'An index does not match its log and is discarded.',
@@ -329,13 +330,13 @@ export const logEvents = {
       'A transaction cannot complete because a partition does not accept its marker. Restore its leader and ISR.',
     'transaction-marker-fenced': 'A partition rejected a transaction marker because it has seen a newer coordinator or producer epoch.',
     'transactional-id-recovered':
-      'The coordinator tries to fence all producers of a transactional id, because [its log may have lost records](guarantees.md#transactions-after-a-loss). The attempt of a replaced coordinator has no effect.',
+      'The coordinator tries to fence all producers of a transactional id, because [its log may have lost records](../concepts/guarantees.md#transactions-after-a-loss). The attempt of a replaced coordinator has no effect.',
     'forgotten-transaction-aborted':
-      'A partition leader aborted an open transaction that [no coordinator can end](guarantees.md#transactions-after-a-loss).',
+      'A partition leader aborted an open transaction that [no coordinator can end](../concepts/guarantees.md#transactions-after-a-loss).',
     'open-transaction-unchecked':
-      'A partition leader cannot check whether an open transaction is [forgotten](guarantees.md#transactions-after-a-loss). A partition of `__transaction_state` is offline or loading, or its leader is unreachable, is Kafka or denies the request.',
+      'A partition leader cannot check whether an open transaction is [forgotten](../concepts/guarantees.md#transactions-after-a-loss). A partition of `__transaction_state` is offline or loading, or its leader is unreachable, is Kafka or denies the request.',
     'unknown-producer-fenced':
-      'The coordinator fenced a producer whose transactional id has expired or [was lost](guarantees.md#transactions-after-a-loss). The application must create a new producer.',
+      'The coordinator fenced a producer whose transactional id has expired or [was lost](../concepts/guarantees.md#transactions-after-a-loss). The application must create a new producer.',
     'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
     'unknown-share-state-record': '`__share_group_state` contains a record in an unsupported format, which is skipped.',
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',
@@ -371,7 +372,7 @@ export const logEvents = {
     'controller-registration': 'The registration of this controller failed and is retried.',
     'features-skipped': 'An update to the feature levels of a Kafka release left unsupported features disabled.',
     'broker-fenced': 'The controller fenced a broker.',
-    'broker-degraded': 'A broker is [degraded](failover.md#a-broker-is-degraded). The line gives the cause and its figures.',
+    'broker-degraded': 'A broker is [degraded](../concepts/failover.md#a-broker-is-degraded). The line gives the cause and its figures.',
     'broker-is-slow': 'The slow broker repeats the finding of `broker-degraded` in its own log.',
     'broker-recovered': 'A broker is no longer degraded.',
     'controller-degraded': 'The active controller resigns, because its node has a slow link or too little CPU time.',
@@ -401,7 +402,7 @@ export const logEvents = {
   'Admin changes': {
     'topic-created': 'A topic was created.',
     'topic-deleted': 'A topic was deleted.',
-    'topic-deletion-refused': 'A client tried to delete a protected topic, such as an [internal one](internal-topics.md).',
+    'topic-deletion-refused': 'A client tried to delete a protected topic, such as an [internal one](limits.md#internal-topics).',
     'partitions-created': 'A topic got more partitions.',
     'config-changed': 'A dynamic config was set or removed. The values of passwords and unknown keys are hidden.',
     'mirror-link-changed': 'A link was created, updated, paused, resumed, switched or deleted.',

@@ -72,7 +72,7 @@ export const odradekRows: readonly ConfigKey[] = [
   }),
   boolean('odradek.transaction.abort.forgotten.enable', true, 'low', {
     mode: 'cluster-wide',
-    does: 'Whether a partition leader aborts the open transactions that no coordinator can end [after a loss](guarantees.md#transactions-after-a-loss). With false, they wait for `odradek cluster transaction abort`.',
+    does: 'Whether a partition leader aborts the open transactions that no coordinator can end [after a loss](../concepts/guarantees.md#transactions-after-a-loss). With false, they wait for `odradek cluster transaction abort`.',
   }),
   long('odradek.transaction.state.max.bytes', -1, 'low', {
     mode: 'cluster-wide',
@@ -159,7 +159,7 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does:
       'A log directory counts as slow after three consecutive fsync probes take this long, even if no producer waits for fsyncs. Its broker is then ' +
-      '[demoted](failover.md#a-broker-is-degraded), unless its peers are slow too. A replica whose fsync [stalls](failover.md#a-disk-stalls) ' +
+      '[demoted](../concepts/failover.md#a-broker-is-degraded), unless its peers are slow too. A replica whose fsync [stalls](../concepts/failover.md#a-disk-stalls) ' +
       'for this long leaves the ISR. 0 disables both, and all measurements of the disks.',
   }),
   boolean('odradek.link.check.enable', true, 'low', {
