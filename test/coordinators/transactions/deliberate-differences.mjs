@@ -1,4 +1,4 @@
-// The responses in which Odradek deliberately differs from Kafka. docs/reference/kafka-differences.md lists them under "Different behaviour".
+// The responses in which Odradek deliberately differs from Kafka. docs/reference/compatibility.md lists those that users notice.
 import assert from 'node:assert/strict'
 
 /** A commit in the epoch of an aborted transaction (KAFKA-20785). */

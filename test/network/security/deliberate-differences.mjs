@@ -1,4 +1,4 @@
-// The responses in which Odradek deliberately differs from Kafka. docs/reference/kafka-differences.md lists them under "Different behaviour".
+// The responses in which Odradek deliberately differs from Kafka. docs/reference/compatibility.md lists those that users notice.
 
 /** A pattern for the request's name, the part of Kafka's response that differs, and its replacement. */
 const differences = [
