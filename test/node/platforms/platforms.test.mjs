@@ -2,6 +2,8 @@
 // @needs npm-registry
 // @seconds 60
 // The packed tarball on other platforms. The integration tier runs only musl, which needs no emulation.
+// The emulations have gaps. Wine has no NTFS or junctions, and lets a program rename a directory with open files, which Windows refuses.
+// qemu on x64 does not reproduce Arm's weaker memory ordering.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
