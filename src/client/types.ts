@@ -8,7 +8,8 @@ export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 /**
  * Chooses the partition of a record that names none. `'java'` also matches kafkajs 2, `'kafkajs-legacy'` matches kafkajs 1 and its
  * `LegacyPartitioner`, and `'librdkafka'` matches that library's default. A function returns a partition, or undefined for Java's choice.
- * A dead letter also gets Java's choice if the function fails.
+ * A dead letter also gets Java's choice if the function fails. The built-in ones move records without a key to the next partition after
+ * 16 KiB.
  */
 export type Partitioner = 'java' | 'kafkajs-legacy' | 'librdkafka' | ((record: PartitionerInput) => number | undefined)
 
@@ -35,9 +36,15 @@ export interface ConnectOptions {
   readonly config?: Readonly<Record<string, string | number | boolean>> | undefined
   /** Reads the properties from a file, as `--command-config` does. It excludes `config`. */
   readonly configFile?: string | undefined
-  /** Returns the token for each OAUTHBEARER login and re-authentication. Requires the `security.protocol` SASL_SSL or SASL_PLAINTEXT. */
+  /**
+   * Returns the token for each OAUTHBEARER login and re-authentication, so cache a costly one. A call that throws or takes over 7 s counts
+   * as an unreachable identity provider. Requires the `security.protocol` SASL_SSL or SASL_PLAINTEXT.
+   */
   readonly oauthToken?: (() => OAuthToken | Promise<OAuthToken>) | undefined
-  /** The `broker.rack` of the nearest brokers. Consumers read from a replica there, if the cluster has a `replica.selector.class`. */
+  /**
+   * The `broker.rack` of the nearest brokers. Consumers read from a replica there, if the brokers have
+   * `replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector`. Sends and workers always use the leader.
+   */
   readonly rack?: string | undefined
   /** Use the same one as the other producers of a topic, so that each key stays in its partition. Default: `'java'`. */
   readonly partitioner?: Partitioner | undefined
@@ -49,7 +56,7 @@ export interface ConnectOptions {
   readonly compression?: Compression | undefined
   /** The memory for unacknowledged records. When it is used up, `send` waits. Default: 32 MiB. */
   readonly bufferBytes?: number | undefined
-  /** The time for one `send`, including its retries. An asynchronous codec gets as much again. Default: 2 min. */
+  /** The time for one `send`, including its retries and any wait for a quota. An asynchronous codec gets as much again. Default: 2 min. */
   readonly sendTimeoutMs?: Duration | undefined
   /**
    * The registry of `avro()`, `protobuf()` and `jsonSchema()`: its URLs, or Confluent's properties, such as
@@ -71,10 +78,14 @@ export interface ClientError extends Error {
 export interface Client {
   /**
    * Resolves when every in-sync replica has the record. Records reach a partition in the order of the calls. A record may have up to 90
-   * MiB, if the topic's `max.message.bytes` allows it. Rejects with a {@link SendError}.
+   * MiB, if the topic's `max.message.bytes` allows it. Rejects with a {@link SendError}. With an asynchronous codec, do not change a
+   * record until the call has settled.
    */
   readonly send: Send
-  /** Resolves when the records of every `send` so far fit into `bufferBytes`. Await it in a loop that does not await its sends. */
+  /**
+   * Resolves when the records of every `send` so far fit into `bufferBytes`. Await it in a loop that does not await its sends. It does not
+   * cover transactions, which have their own buffers.
+   */
   waitForBuffer(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
   /** Calls `handler` for each record. Partitions run concurrently, each in order. */
   consume<const T extends TopicRef | RegExp>(
@@ -93,7 +104,10 @@ export interface Client {
   work<const T extends TopicRef>(options: WorkOptions<T>, handler: (job: Job<T>) => unknown): PausableWorker
   /** Commits the records that `work` sends when it resolves, and aborts them when it throws. It times out after 60 s. */
   transaction<Result>(work: (transaction: Transaction) => Result, options?: TransactionOptions): Promise<Awaited<Result>>
-  /** Finishes running handlers and sends, commits, and leaves the groups. It gives up after a timeout, and never rejects. */
+  /**
+   * Finishes running handlers and sends, commits, and leaves the groups. It gives up after a timeout, and never rejects. In a handler, it
+   * waits for the other handlers. In a timer, an I/O callback or `onError`, it waits for all, so no handler may await that call.
+   */
   close(options?: CloseOptions): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -172,6 +186,7 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
   /**
    * Static membership: a name that is unique in the group and survives a restart, of at most 249 letters, digits, `.`, `_` and `-`. After
    * `close`, the partitions wait for a consumer with this name until the session times out, by default after 45 s. Requires `group`.
+   * If two consumers have the same name, one reports an error and waits: the newer one with KIP-848, and otherwise the older one.
    */
   readonly instanceId?: string | undefined
   /**
@@ -179,14 +194,20 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
    * Requires `group`, and selects the classic protocol. With KIP-848, set the group's `consumer.session.timeout.ms` instead.
    */
   readonly sessionTimeout?: Duration | undefined
-  /** Gives a member the same partitions of equally large topics, as a join needs. Set it in every member. Default: even shares. */
+  /**
+   * Gives a member the same partitions of equally large topics, as a join needs. Set it in every member; kafkajs lacks it. Default: even
+   * shares.
+   */
   readonly assignor?: 'range' | undefined
   /**
    * The start in a partition without a committed offset. With `'end'`, a partition that was added after the group began to read its topic
    * is read from its start. A number is an offset, never a time. Default: `'start'`.
    */
   readonly from?: 'start' | 'end' | Date | number | undefined
-  /** Closes the consumer when the records that existed at its start are handled, in a group by any member. Await `finished`. */
+  /**
+   * Closes the consumer when the records that existed at its start are handled, in a group by any member. Await `finished`. It waits for
+   * a missing topic, a paused partition and an open transaction. After waiting 10 s for other members, it also handles newer records.
+   */
   readonly to?: 'end' | undefined
   /**
    * Awaited before a partition's first record, each time the consumer gets it. A returned offset is the next one to handle,
@@ -196,7 +217,7 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
   readonly onAssign?: ((partition: PartitionAssignment) => number | null | void | PromiseLike<number | null | void>) | undefined
   /**
    * Awaited after the last handler of these partitions, before another member gets them: for 25 s, or within the timeout of `close`.
-   * With `lost`, another member may already have them.
+   * With `lost`, another member may already have them. Do not await `close` here or in `onAssign`.
    */
   readonly onRevoke?: ((partitions: readonly TopicPartition[], context: { readonly lost: boolean }) => unknown) | undefined
   /**
@@ -312,7 +333,8 @@ export interface Consumer {
   status(): ConsumerStatus
   /**
    * Moves a partition after its running handler, and commits the new position. Before `ready`, it applies to the first assignment.
-   * Later, it throws PARTITION_NOT_ASSIGNED for another member's partition.
+   * Later, it throws PARTITION_NOT_ASSIGNED for another member's partition. The end of the running batch is not committed, so a handler
+   * can process a part of its batch and seek to the rest.
    */
   seek(target: SeekTarget): void
   /** Starts no further handler for these partitions, by default for all. The consumer stays in its group. */
@@ -425,13 +447,18 @@ export interface JsonCodecOptions {
   /**
    * Applies to the fields of a sent value that the schema would remove, such as a row's password hash. `'report'` stores them, and passes
    * their paths to `onError` once, as `UNDECLARED_FIELDS`. `'drop'` stores the value without them, `'refuse'` fails the send with
-   * `ENCODE_FAILED`, and `'keep'` stores them without a check. The check runs the schema again on changed copies. Default: `'report'`.
+   * `ENCODE_FAILED`, and `'keep'` stores them without a check. The check runs the schema again on changed copies, with any side effects.
+   * It covers 200 paths and a depth of 500; with more paths, `'drop'` and `'refuse'` fail the send. Default: `'report'`.
    */
   readonly undeclaredFields?: 'report' | 'drop' | 'refuse' | 'keep' | undefined
 }
 
 export interface RegistryCodecOptions {
-  /** The application's own schema, which `send` registers if it is new. Default: the subject's latest version. */
+  /**
+   * The application's own schema, which `send` registers if it is new. It cannot have references. A reader with it gets Avro's defaults
+   * for missing fields, but no aliases, and accepts JSON that matches several branches of a `oneOf`. Default: the subject's latest version
+   * at the first `send`.
+   */
   readonly schema?: string | object | undefined
   /** Default: the topic's name with `-key` or `-value`. */
   readonly subject?: string | undefined

@@ -86,17 +86,24 @@ export function json(schema?: StandardSchema, options?: JsonCodecOptions): Codec
   return jsonCodec(schema, options)
 }
 
-/** Avro with a schema registry. */
+/**
+ * Avro with a schema registry, in Confluent's wire format. It refuses unknown fields, and does not check the type argument. A 64-bit
+ * integer is a number, or a bigint beyond 2^53. Bytes are a Buffer, `timestamp-millis` is a Date, and other times, decimals and enums are
+ * strings. A union is its plain value, or `{ 'full.Name': value }` if several branches are records or maps.
+ */
 export function avro<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
   return registryCodec(avroLanguage, 'avro()', options) as Codec<Value>
 }
 
-/** Protobuf with a schema registry. `message` names the type to write, by default the schema's first. */
+/**
+ * Protobuf with a schema registry. `message` names the type to write, by default the schema's first. Values are as in `avro()`, and a
+ * `google.protobuf.Timestamp` is a Date, which keeps milliseconds.
+ */
 export function protobuf<Value = unknown>(options?: RegistryCodecOptions & { readonly message?: string | undefined }): Codec<Value> {
   return registryCodec(protobufLanguage, 'protobuf()', options) as Codec<Value>
 }
 
-/** JSON with a JSON Schema in a schema registry. */
+/** JSON with a JSON Schema in a schema registry. It stores unknown fields, unless the schema has `additionalProperties: false`. */
 export function jsonSchema<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
   return registryCodec(jsonSchemaLanguage, 'jsonSchema()', options) as Codec<Value>
 }
