@@ -20,6 +20,7 @@ import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
 import { installDirectory, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { followGuide } from '../../system/examples/follow-guide.mjs'
+import { reloadSteps } from '../../system/examples/reload-steps.mjs'
 
 /** The npm and the test runner that run this file describe themselves in these variables. */
 const ofOuterRun = /^npm_(package_|lifecycle_|command$|config_local_prefix$)|^NODE_TEST_CONTEXT$/
@@ -158,7 +159,7 @@ describe('the tarball', () => {
       await useSchemaRegistry(project, port, dev)
     }))
 
-  test('runs the programs of the guide to odradek/client', () => followGuide(blocksOf('docs/build/client.md'), project))
+  test('runs the programs of the guide to odradek/client', () => followGuide(blocksOf('docs/build/client.md').concat(reloadSteps), project))
 
   test('has the manual, deployment files and examples, and every link works', () => {
     const installed = join(project, 'node_modules', 'odradek')
