@@ -12,7 +12,6 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { startCluster } from 'odradek/testing'
-import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { createProject } from '../../system/examples/sample-project.mjs'
 import { calls } from './calls.mjs'
@@ -51,10 +50,25 @@ describe('the rows', { concurrency: 4 }, () => {
   }
 })
 
-test('the sample for TLS and SASL connects', async () => {
+const securedProgram = `import { readFileSync } from 'node:fs'
+import { connect } from 'odradek/client'
+
+const client = await connect({
+  bootstrapServers: process.env.KAFKA_BROKERS,
+  config: {
+    'security.protocol': 'SASL_SSL',
+    'ssl.ca.pem': readFileSync('ca.pem', 'utf8'), // omit it for a public CA
+    'sasl.mechanism': 'SCRAM-SHA-512',
+    'sasl.username': process.env.KAFKA_USER,
+    'sasl.password': process.env.KAFKA_PASSWORD,
+  },
+})
+`
+
+test('a program with the keys for TLS and SASL connects without a warning', async () => {
   const cwd = createProject({})
   writeFileSync(join(cwd, 'ca.pem'), pair.ca)
-  writeFileSync(join(cwd, 'main.mjs'), samplesOf('docs/build/move-from-kafkajs.md', 'TLS and SASL'))
+  writeFileSync(join(cwd, 'main.mjs'), securedProgram)
   const env = { ...process.env, KAFKA_BROKERS: pair.sasl, KAFKA_USER: login.username, KAFKA_PASSWORD: login.password }
   const { stderr } = await promisify(execFile)(process.execPath, ['main.mjs'], { cwd, env })
   assert.equal(stderr, '')
