@@ -14,7 +14,7 @@ interface WorkaroundEntry {
 }
 
 const workarounds: readonly WorkaroundEntry[] = [
-  // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
+  // docs/build/other-clients.md describes each key. Later entries see a request first.
   { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: librdkafkaMovedCoordinator, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsSingleMember, isEnabled: (config) => config.kafkajsRejoinEnable },

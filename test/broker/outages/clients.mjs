@@ -15,7 +15,7 @@ import { spawnBound } from '../../rig/processes.mjs'
 const intervalMs = 200
 
 /**
- * docs/build/client-settings.md publishes the tuned settings. `isStrict`: the library must not duplicate, reorder or skip a record, and its
+ * docs/build/other-clients.md publishes the tuned settings. `isStrict`: the library must not duplicate, reorder or skip a record, and its
  * probe reports every record from the start of the log.
  */
 export const libraries = {

@@ -1,17 +1,24 @@
-// Runs the programs of a page in docs/build through a failover.
-// The program under "Producer" sends each line of its standard input to the topic `orders`, and exits at the end of the input.
-// The program under "Consumer" reads that topic from its start in the group `billing`, and prints each value.
+// Runs one library's programs from docs/build/other-clients.md through a failover.
+// producer.mjs sends each line of its standard input to the topic `orders`, and exits at the end of the input.
+// consumer.mjs reads that topic from its start in the group `billing`, and prints each value.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startCluster } from 'odradek/testing'
-import { samplesOf } from '../../rig/doc-samples.mjs'
+import { blocksOf } from '../../rig/doc-samples.mjs'
 import { spawnBound, until } from '../../rig/processes.mjs'
 import { createProject, withBrokers } from './sample-project.mjs'
 
+const page = 'docs/build/other-clients.md'
 const lineIntervalMs = 100
 const linesPerPhase = 10
 const timeoutMs = 90_000
+
+/** @param {string} library @param {string} file */
+function sampleOf(library, file) {
+  const block = blocksOf(page).find(({ heading, lead }) => heading === library && lead.includes(`as \`${file}\``))
+  return block?.code ?? assert.fail(`${page} has no ${file} under the heading "${library}"`)
+}
 
 /** @param {string} file @param {string} source @param {readonly string[]} brokers @param {(file: string) => string[]} command */
 function startProgram(file, source, brokers, command) {
@@ -28,17 +35,17 @@ function startProgram(file, source, brokers, command) {
 /**
  * Kills the group's coordinator and later stops another broker, under load. Both lead partitions of the topic. Fails unless both programs
  * keep running, and every line is stored and consumed.
- * @param {string} page path from the repository root
+ * @param {string} library the heading of its section
  * @param {Record<string, string>} packages the directory of each package that the programs import
  * @param {object} [options]
  * @param {(file: string) => string[]} [options.command] the command line that runs a program
  * @param {boolean} [options.allowsDuplicates] whether a line may be stored twice; it may always be consumed twice
  */
-export async function runClientPage(page, packages, { allowsDuplicates = false, command = (file) => [process.execPath, file] } = {}) {
+export async function runClientPage(library, packages, { allowsDuplicates = false, command = (file) => [process.execPath, file] } = {}) {
   const project = createProject(packages)
   const cluster = await startCluster({ brokers: 3, topics: { orders: { partitions: 6 } }, config: { 'min.insync.replicas': 2 } })
-  const programs = ['Producer', 'Consumer'].map((name) =>
-    startProgram(join(project, `${name}.mjs`), samplesOf(page, name), cluster.bootstrapServers, command),
+  const programs = ['producer.mjs', 'consumer.mjs'].map((file) =>
+    startProgram(join(project, file), sampleOf(library, file), cluster.bootstrapServers, command),
   )
   const [producer, consumer] = programs
   const sent = []
@@ -74,7 +81,7 @@ export async function runClientPage(page, packages, { allowsDuplicates = false, 
     assert.deepEqual([...(allowsDuplicates ? new Set(stored) : stored)].sort(byText), sent.sort(byText))
   } catch (cause) {
     const [ofProducer, ofConsumer] = programs.map(({ stdout, stderr }) => stdout.slice(-2000) + stderr.slice(-2000))
-    throw new Error(`${page}: ${cause.message}\nProducer:\n${ofProducer}\nConsumer:\n${ofConsumer}`, { cause })
+    throw new Error(`${library}: ${cause.message}\nProducer:\n${ofProducer}\nConsumer:\n${ofConsumer}`, { cause })
   } finally {
     clearInterval(load)
     for (const { child } of programs) child.kill('SIGKILL')

@@ -5,9 +5,9 @@ import { nodeClientProgram, root, without } from '../../rig/peers.mjs'
 import { runClientPage } from './client-pages.mjs'
 
 describe('the programs of a client page survive a failover', { concurrency: 2 }, () => {
-  test('kafkajs', () => runClientPage('docs/build/kafkajs.md', { kafkajs: join(root, 'node_modules', 'kafkajs') }))
+  test('kafkajs', () => runClientPage('kafkajs', { kafkajs: join(root, 'node_modules', 'kafkajs') }))
 
   test('@confluentinc/kafka-javascript', { skip: without('nodeClients') }, () =>
-    runClientPage('docs/build/confluent.md', {}, { command: nodeClientProgram }),
+    runClientPage("Confluent's client", {}, { command: nodeClientProgram }),
   )
 })

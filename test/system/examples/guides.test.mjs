@@ -15,14 +15,14 @@ const read = (path) => readFileSync(join(root, path), 'utf8')
 const pages = ['docs/getting-started.md', ...readdirSync(join(root, 'docs', 'build')).map((name) => `docs/build/${name}`)]
 const installTest = read('test/node/install/install.test.mjs')
 /** These add the programs around samples that are no complete files. */
-const fragmentTests = installTest + read('test/api/tracing.test.mjs') + read('test/api/client-move/rows.test.mjs')
+const fragmentTests = installTest + read('test/api/tracing.test.mjs')
 
 /** Blocks that need the npm registry run in the installation test. Client properties must be those that `npm run outages` runs. */
 function runsElsewhere(page, { heading, lead, language, code }) {
   if (language === 'properties')
     return (
       code ===
-      Object.entries(libraries[heading].tuned)
+      Object.entries(libraries[/For \*\*(\w+)\*\*/.exec(lead)[1]].tuned)
         .map(([key, value]) => `${key}=${value}\n`)
         .join('')
     )
@@ -30,12 +30,21 @@ function runsElsewhere(page, { heading, lead, language, code }) {
   return /^[jt]s$/.test(language) && !lead.includes('Save') && fragmentTests.includes(`samplesOf('${page}', '${heading}')`)
 }
 
+/** The blocks of each run through a page. A reader of other-clients.md picks one library, and then follows the shared sections. */
+function runsOf(page) {
+  const blocks = blocksOf(page).filter((block) => !runsElsewhere(page, block))
+  if (page !== 'docs/build/other-clients.md') return [blocks]
+  const choices = blocks.filter(({ lead }) => lead.includes('as `producer.mjs`')).map(({ heading }) => heading)
+  assert.equal(choices.length, 3)
+  return choices.map((choice) => blocks.filter(({ heading }) => heading === choice || !choices.includes(heading)))
+}
+
 describe('a reader can follow', { concurrency: 2 }, () => {
   for (const page of pages.filter((it) => !installTest.includes(`followGuide(blocksOf('${it}')`)))
     test(page, { skip: without('nodeClients', ...databasesOf(blocksOf(page))) }, async () => {
       const prose = read(page).replaceAll(/^```\w*\n.*?^```/gms, '')
       assert.doesNotMatch(prose, /^ {4}|```|~~~|`(npm|npx|node) /m, 'a sample outside a plain fence would not run')
-      await followGuide(blocksOf(page).filter((block) => !runsElsewhere(page, block)))
+      for (const blocks of runsOf(page)) await followGuide(blocks)
     })
 })
 

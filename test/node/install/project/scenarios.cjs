@@ -50,7 +50,7 @@ exports.kafkajsFailover = (startCluster) =>
         return consumed
       },
       async close() {
-        // See "A disconnect that never returns" in docs/reference/client-workarounds.md.
+        // See "A disconnect that never returns" in docs/build/other-clients.md.
         if (isRunning) await new Promise((resolve) => consumer.on(consumer.events.FETCH_START, resolve))
         await Promise.all([consumer.disconnect(), producer.disconnect()])
       },
