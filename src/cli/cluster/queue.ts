@@ -17,7 +17,7 @@ export function addQueueCommands(program: Command, run: Run): void {
     .command('queue')
     .description('create, list, describe, pause, purge and delete work queues, and retry their dead jobs')
 
-  clusterCommand(queue, 'create', 'create a topic, a share group, a dead-letter topic and a timer topic; safe to repeat')
+  clusterCommand(queue, 'create', 'create a topic, a share group and a dead-letter topic; safe to repeat')
     .argument('<name>', 'name of the new queue, and of its topic and group')
     .option('--attempts <n>', 'deliveries of a job before it is dead (default: 10)', integerParser(...ranges.attempts))
     .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 30s)', parseDurationOrZero)
