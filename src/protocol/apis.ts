@@ -382,7 +382,7 @@ export const apis = {
     topic: conditional(
       'DESCRIBE',
       'Topic',
-      'For the topic of each subject. Changes need [other operations](schema-registry.md#permissions).',
+      'For the topic of each subject. Changes need [other operations](../build/schemas.md#authentication-and-permissions).',
     ),
   }),
   syncSchemas: api(syncSchemasRequest, syncSchemasResponse, 'broker', betweenNodes),

@@ -5,7 +5,10 @@ const text = (name: string, does: string): ConfigKey => string(schemaRegistryPre
 const secret = (name: string, does: string): ConfigKey => password(schemaRegistryPrefix + name, null, 'low', { does })
 
 export const schemaRegistryKeys: readonly ConfigKey[] = [
-  text('listener', 'The `host:port` of the [built-in schema registry](schema-registry.md). If unset, this broker serves no registry.'),
+  text(
+    'listener',
+    'The `host:port` of the [built-in schema registry](../build/schemas.md#run-the-registry-in-production). If unset, this broker serves no registry.',
+  ),
   text(
     'url',
     'URL of a Confluent-compatible schema registry, or several separated by commas. The console decodes and encodes records with it.',

@@ -35,6 +35,7 @@ function metadataText({ tags, properties, sensitive }: Fields): string {
   return mapText(tags, setText) + mapText(properties, scalarText) + setText(sensitive)
 }
 
+/** A rule set's `enableAt` is not part of the digest. */
 function ruleSetText({ migrationRules, domainRules, encodingRules }: Fields): string {
   return [migrationRules, domainRules, encodingRules]
     .flatMap(itemsOf)
