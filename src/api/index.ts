@@ -4,7 +4,9 @@ import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
 
 /**
  * Starts a durable node in a child process, and resolves when it serves clients. The node shuts down when this process ends. Without
- * `process.roles` or `zookeeper.connect`, it is a cluster of one node on 127.0.0.1:9092, and only `log.dirs` is required.
+ * `process.roles` or `zookeeper.connect`, it is a cluster of one node on 127.0.0.1:9092, and only `log.dirs` is required. That node
+ * gets a listener `CONTROLLER` on a free loopback port; with TLS or SASL, name it in `listener.security.protocol.map`. A start waits up to
+ * 20 s for the lock of a directory.
  *
  * @example
  * await using node = await startNode({ 'log.dirs': './data' })
@@ -35,7 +37,12 @@ export type Properties = Readonly<Record<string, string | number | boolean>>
 
 /** Compare `code`, which is stable. Messages may change. */
 export interface OdradekError extends Error {
-  /** Kafka's error name, such as `TOPIC_ALREADY_EXISTS`, or a local cause, such as `UNREACHABLE` or `PORT_UNAVAILABLE`. */
+  /**
+   * Kafka's error name, such as `TOPIC_ALREADY_EXISTS`, or a local cause. Any call can have `INVALID_ARGUMENT`, `INVALID_CONFIG` or
+   * `CANCELLED`. A node has `DIRECTORY_UNAVAILABLE`, `PORT_UNAVAILABLE` or `NODE_FAILED`. A connection has `UNREACHABLE`, `WRONG_PROTOCOL`
+   * or `AUTHENTICATION_FAILED`. The retry of a queue has `TRANSACTION_TIMED_OUT` if it is too slow, and `TRANSACTIONAL_ID_TAKEN` if other
+   * retries keep taking over.
+   */
   readonly code: string
 }
 
@@ -48,7 +55,10 @@ export interface NodeOptions {
    * prints one. A single node generates its own.
    */
   readonly clusterId?: string | undefined
-  /** Receives the node's log from level `info` up. Default: warnings and errors go to standard error. */
+  /**
+   * Receives the node's log from level `info` up. Entries below `error` are dropped while a blocked event loop lets the log back up.
+   * Default: warnings and errors go to standard error.
+   */
   readonly onLog?: ((entry: LogEntry) => void) | undefined
   /** Cancels the start, which may be waiting for other nodes. It has no effect on a started node. */
   readonly signal?: AbortSignal | undefined
@@ -348,8 +358,8 @@ export interface OffsetChange {
 
 export interface QueueOptions {
   /**
-   * The deliveries of a job before it is dead: from 2 to 10, unless the brokers set other limits. Default: 10, or the upper limit if that
-   * is lower.
+   * The deliveries of a job before it is dead: from 2 to 10, or up to 25 if the brokers raise `group.share.max.delivery.count.limit`.
+   * Default: 10, or the upper limit if that is lower.
    */
   readonly attempts?: number | undefined
   /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 30 s. */
