@@ -12,9 +12,9 @@ const read = (file) => readFileSync(file, 'utf8').replaceAll('\r\n', '\n')
 
 /** The page of each entry point in package.json, and the written pages that it links to. */
 const entryPoints = {
-  '.': { page: 'node', related: 'the [guide](../../build/node-api.md) and the [behaviour notes](../node-api.md)' },
+  '.': { page: 'node', related: 'the [guide](../../build/node-api.md)' },
   './client': { page: 'client', related: 'the [guide](../../build/client.md)' },
-  './testing': { page: 'testing', related: 'the [guide](../../build/testing.md) and the [behaviour notes](../testing-api.md)' },
+  './testing': { page: 'testing', related: 'the [guide](../../build/testing.md)' },
   './kafkajs': { page: 'kafkajs', related: 'the [guide](../../build/other-clients.md#kafkajs)' },
   './opentelemetry': { page: 'opentelemetry', related: 'the [guide](../../build/tracing.md)' },
 }

@@ -36,6 +36,9 @@ export interface ClusterOptions {
   readonly schemaRegistry?: boolean | { readonly port?: number | undefined } | undefined
   /**
    * Server configuration for every node. Unknown keys are rejected, and so are listeners, node ids, log directories and quorum addresses.
+   * Unlike on a server, topics have up to three replicas, groups start at once, heartbeat intervals and idle fetches last 500 ms, and a
+   * disconnected member is removed after 1 s. Broker demotion, scrubbing, the checks for full and slow disks, and the retention of deleted
+   * topics are off.
    */
   readonly config?: Config | undefined
   /** Writes log lines of this level and above to standard error. Default: no output. */
@@ -55,7 +58,10 @@ export interface ClusterOptions {
 }
 
 export interface QueueOptions {
-  /** The deliveries of a job before it is dead: from 2 to 10, unless the brokers set other limits. Default: 5. */
+  /**
+   * The deliveries of a job before it is dead: from 2 to 10, or up to 25 if the brokers raise `group.share.max.delivery.count.limit`.
+   * Default: 5.
+   */
   readonly attempts?: number | undefined
   /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 1 s. */
   readonly backoff?: Duration | undefined
@@ -161,7 +167,8 @@ export interface Cluster {
   produce(topic: string, records: readonly NewRecord[], options?: WaitOptions): Promise<RecordPosition[]>
   /**
    * Deletes all records, also of a compacted topic. Offsets do not restart at 0, so running producers and consumers continue. For a queue,
-   * it deletes the waiting, delayed, retrying and dead jobs.
+   * it deletes the waiting, delayed, retrying and dead jobs. Consumers first get up to 1 s to read the records, and running jobs up to 2 s
+   * to end. Committed offsets and open transactions stay.
    */
   clearTopic(topic: string | TypedTopic, options?: WaitOptions): Promise<void>
 
@@ -175,7 +182,8 @@ export interface Cluster {
   waitForRecords(topic: string, count: number, options?: RecordsOptions & WaitOptions): Promise<TopicRecord[]>
   /**
    * Waits until the group is stable and has a position in each assigned partition, so that it receives later records even if it starts at
-   * the latest offset. With `members`, the group must have exactly that many members.
+   * the latest offset. With `members`, the group must have exactly that many members. Groups that start at the same time on one topic
+   * need different client ids.
    */
   waitForAssignment(group: string, options?: WaitOptions & { readonly members?: number | undefined }): Promise<GroupMember[]>
   /** Like `leaderOf`, but also waits until the leader is a broker other than `not`. */
@@ -191,6 +199,7 @@ export interface Cluster {
   /**
    * Responds to the next matching request with a Kafka error, without executing it. With `topic`, only that topic or partition fails, and
    * the rest of the request is executed. A Produce request with acks=0 has no response, so its connection is closed, as in Kafka.
+   * ApiVersions cannot fail with `UNSUPPORTED_VERSION`.
    *
    * @example
    * await cluster.failNext('Produce', { topic: 'orders', error: 'NOT_ENOUGH_REPLICAS', times: 2 })
@@ -203,7 +212,7 @@ export interface Cluster {
 
   /**
    * Moves the clock of all nodes forward, for retention, expiry, transaction timeouts and delayed jobs. The clocks of clients do not
-   * move. The limit is 100 years for each call.
+   * move, and neither do broker sessions and request timeouts. The limit is 100 years for each call.
    */
   advanceClock(ms: Duration): Promise<void>
   /** Undoes all faults and latency, and cancels all injections. Resolves when every partition has a leader and a full ISR. */
@@ -251,7 +260,10 @@ export interface ClientSettings {
   }
 }
 
-/** One broker. A fault is in effect when its promise resolves; the rest of the cluster may detect it later. */
+/**
+ * One broker. A fault is in effect when its promise resolves. The controller fences a killed broker at once, and a paused or isolated one
+ * after `broker.session.timeout.ms`.
+ */
 export interface Broker {
   readonly id: number
   /** `host:port`. It stays the same after a restart. */
