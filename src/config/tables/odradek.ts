@@ -14,7 +14,7 @@ export const odradekRows: readonly ConfigKey[] = [
   }),
   boolean('odradek.queue.timers.enable', true, 'low', {
     mode: 'cluster-wide',
-    does: 'Whether brokers move the delayed jobs of [queues](queues.md). The value false is deprecated: Node workers or `odradek queue timers` must then do it. Give all brokers the same value.',
+    does: 'Whether brokers move the delayed jobs of [queues](../build/queues.md). The value false is deprecated: Node workers or `odradek queue timers` must then do it. Give all brokers the same value.',
   }),
   int('odradek.server.brokers', 1, 'medium', {
     valid: { kind: 'range', min: 1, max: serverBrokersMax, orWord: perDirectory },
@@ -63,7 +63,7 @@ export const odradekRows: readonly ConfigKey[] = [
   }),
   int('odradek.group.disconnect.timeout.ms', -1, 'low', {
     valid: atLeast(-1),
-    does: 'Time after which the coordinator [removes a group member](dev.md#restart-a-consumer) whose connections have closed. -1 waits for the session timeout, as Kafka does.',
+    does: 'Time after which the coordinator [removes a group member](../build/testing.md#restart-a-consumer) whose connections have closed. -1 waits for the session timeout, as Kafka does.',
   }),
   long('odradek.group.state.max.bytes', -1, 'low', {
     mode: 'cluster-wide',
