@@ -2,26 +2,26 @@
 // @always upgrades
 // @needs npm-registry
 // @seconds 170
-// Follows docs/operations/deploy-from-git.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the sshd of the
-// jump host h4, on which an application writes and reads. The integration tier ends after the revert.
+// Follows "Deploy from git" in docs/operations/deploy.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the
+// sshd of the jump host h4, on which an application writes and reads. The integration tier ends after the revert.
 import assert from 'node:assert/strict'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { releasedArchive, releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsMachines, startMachines } from './machines.mjs'
 import { assertRelease, assertRetention, mainPid, startsDuring } from './production-checks.mjs'
-import { currentArchive, linesOf, pages, Site, timeoutMs } from './production-site.mjs'
+import { currentArchive, linesOf, pages, sections, Site, stepsOf, timeoutMs } from './production-site.mjs'
 
-const { deploy, upgrade, git } = pages
+const { deploy, upgrade } = pages
+const sampleOf = (heading, language) => stepsOf(deploy).find((it) => it.heading === heading && it.language === language).code
 const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
 const hosts = ['h1', 'h2', 'h3']
 const skip = needsMachines() ?? withoutHistory(releases['0.6.0'])
-const jobScript = `unset ODRADEK_SSH; export TMPDIR=~\n${samplesOf(git, 'Set up the job', 'sh')}`
+const jobScript = `unset ODRADEK_SSH; export TMPDIR=~\n${sampleOf('Set up the job', 'sh')}`
 
 /** Release 0.6.0 needs a direct route to the brokers. */
 async function setUpOldCluster(site) {
@@ -45,8 +45,8 @@ async function moveBehindJumpHost(site) {
     nft add rule inet wall out ip daddr bastion tcp dport 22 accept
     nft add rule inet wall out oifname lan reject`)
   assert.match(await admin.fail('ssh h1 true'), /Connection refused/)
-  await admin.run('mkdir -p .ssh; cat > .ssh/config; chmod 600 .ssh/config', samplesOf(git, 'Reach the hosts', 'ini'))
-  await site.follow(git, 'Reach the hosts')
+  await admin.run('mkdir -p .ssh; cat > .ssh/config; chmod 600 .ssh/config', sampleOf('Reach the hosts', 'ini'))
+  await site.follow(deploy, 'Reach the hosts')
 }
 
 async function createRepository(site) {
@@ -55,13 +55,13 @@ async function createRepository(site) {
     REPOSITORY=$PWD/origin.git
     git init --bare $REPOSITORY; git init; git remote add origin $REPOSITORY
     git config user.name operator; git config user.email operator@example.com; git config push.default current`)
-  await site.follow(git, 'Put the directory into git')
-  assert.equal(await admin.run('git ls-files'), samplesOf(git, 'Put the directory into git', 'text'))
+  await site.follow(deploy, 'Put the directory into git')
+  assert.equal(await admin.run('git ls-files'), sampleOf('Put the directory into git', 'text'))
 }
 
 /** The job must leave its clone as it is. */
 function runJob(site) {
-  site.followed.add(`${git}#Set up the job`)
+  site.followed.add(`${deploy}#Set up the job`)
   return site.admin.run(`(${jobScript}\ngit status --short --ignored | diff /dev/null -)`)
 }
 
@@ -83,10 +83,10 @@ async function cancelJob(site) {
 }
 
 async function followChecks(site) {
-  const report = await site.follow(git, 'Check without changing')
+  const report = (await site.follow(deploy, 'Check without changing')) + (await site.admin.run('odradek deploy history'))
   assert.deepEqual(report.match(/(?<=^ {2})[\w.]+(?=: )/gm), ['release', 'release', 'log.retention.hours'], report)
   assert.doesNotMatch(report, /unfinished/)
-  site.assertFollowed(git)
+  site.assertFollowed(deploy, (section) => section === sections.git)
 }
 
 /** The checks and the job refuse bad commits, and a secret setting reaches the job through the hosts. */
@@ -112,20 +112,20 @@ async function tryOtherCommits(site) {
 test('jobs apply a setting, an upgrade and a revert from git, through a jump host', { skip, timeout: 1_200_000 }, async (t) => {
   const site = new Site(t, await startMachines(4), 'h4')
   const { admin } = site
-  const startsOf = (heading, afterBlock = () => runJob(site)) => startsDuring(site, () => site.follow(git, heading, { afterBlock }))
+  const startsOf = (heading, afterBlock = () => runJob(site)) => startsDuring(site, () => site.follow(deploy, heading, { afterBlock }))
   await setUpOldCluster(site)
   await moveBehindJumpHost(site)
   await createRepository(site)
   if (runsAllVariants) assert.match(await runJob(site), /Nothing to change/)
 
-  assert.deepEqual(await startsOf('Change a setting'), [0, 0, 0])
+  assert.deepEqual(await startsOf('Commit a setting'), [0, 0, 0])
   await assertRetention(site, [1])
 
-  assert.deepEqual(await startsOf('Upgrade', () => cancelJob(site).then(() => runJob(site))), [1, 1, 1])
+  assert.deepEqual(await startsOf('Commit an upgrade', () => cancelJob(site).then(() => runJob(site))), [1, 1, 1])
   await assertRelease(site, newRelease)
   assert.doesNotMatch(await admin.run('odradek health'), /maintenance/i)
 
-  assert.deepEqual(await startsOf('Undo a change'), [1, 1, 1])
+  assert.deepEqual(await startsOf('Revert a commit'), [1, 1, 1])
   await assertRelease(site, oldRelease)
   await assertRetention(site, [2])
 

@@ -1,7 +1,7 @@
 // @tier integration, full
 // @needs npm-registry
 // @seconds 60
-// Follows docs/reference/install-by-hand.md, while an application writes and reads. The integration tier ends after the first new host.
+// Follows docs/operations/install-by-hand.md, while an application writes and reads. The integration tier ends after the first new host.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runsAllVariants } from '../../rig/variants.mjs'

@@ -11,7 +11,7 @@ import {
   startsDuring,
   tryBrokenRelease,
 } from './production-checks.mjs'
-import { pages, timeoutMs } from './production-site.mjs'
+import { pages, sections, timeoutMs } from './production-site.mjs'
 
 const { deploy, upgrade, byHand } = pages
 
@@ -25,6 +25,7 @@ export async function setUp(site, archive) {
   assert.match(identity, /^odradek\nodradek\n[1-9]/)
   await site.addApplication()
   await site.follow(deploy, 'Monitor')
+  await site.step('The status commands', () => site.admin.run('odradek node list; odradek cluster connection list; odradek tls status'))
 }
 
 /** The page's setting goes to the metadata log. The second one is static, so it needs a roll. */
@@ -115,7 +116,7 @@ export async function followLaterSections(site) {
     await rebuildDirectory(site)
   }
   assert.deepEqual(await startsDuring(site, withoutRestarts, ['h1', 'h3']), [0, 0])
-  site.assertFollowed(deploy)
+  site.assertFollowed(deploy, (section) => !Object.values(sections).includes(section))
 }
 
 /** Release 0.5.0 would run the jobs of a paused queue. */
@@ -146,6 +147,8 @@ export async function followUpgradePage(site, oldArchive, newArchive) {
   await killAndRepeat(site, '--archive new/odradek-*.tar.gz')
   await assertRelease(site, newRelease)
   await tryBrokenRelease(site, newRelease)
-  await site.follow(upgrade, '3. Raise the feature levels')
+  const levels = await site.follow(upgrade, '3. Raise the feature levels')
+  assert.match(levels, /^metadata\.version +33 \(4\.4-IV2\) +7 \(3\.3-IV3\) +33 \(4\.4-IV2\)$/m)
+  assert.match(levels, /^The features already have these levels\.$/m)
   site.assertFollowed(upgrade)
 }

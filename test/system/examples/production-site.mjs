@@ -13,11 +13,21 @@ import { runsAllVariants } from '../../rig/variants.mjs'
 export const pages = {
   deploy: 'docs/operations/deploy.md',
   upgrade: 'docs/operations/upgrade.md',
-  git: 'docs/operations/deploy-from-git.md',
-  byHand: 'docs/reference/install-by-hand.md',
+  byHand: 'docs/operations/install-by-hand.md',
 }
+/** The second-level headings of deploy.md that git-page.test.mjs and recover-page.test.mjs follow. */
+export const sections = { git: 'Deploy from git', expiredCa: 'Replace an expired CA' }
 export const timeoutMs = 300_000
 export const linesOf = (text) => text.split('\n').filter((it) => it !== '')
+
+/** A page's blocks. `heading` is the nearest one of the second or third level, and `section` the nearest one of the second. */
+export function stepsOf(page) {
+  let heading = ''
+  return blocksOf(page).map((block) => {
+    heading = block.lead.match(/(?<=^###? ).*/gm)?.at(-1) ?? heading
+    return { ...block, heading, section: block.heading }
+  })
+}
 
 /** ODRADEK_ARCHIVE names an archive that is already built. */
 export const currentArchive = () => process.env.ODRADEK_ARCHIVE ?? buildArchive(root, temporaryDirectory('archive'))
@@ -138,7 +148,7 @@ export class Site {
    * `afterBlock` is the work between two blocks, and may return further output. `isOldRelease` uses the names of releases up to 0.7.0.
    */
   async follow(page, heading, { on = 'admin', input = '', isOldRelease = false, afterBlock = async () => {} } = {}) {
-    const blocks = blocksOf(page).filter((it) => it.heading === heading)
+    const blocks = stepsOf(page).filter((it) => it.heading === heading)
     assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`)
     this.followed.add(`${page}#${heading}`)
     let output = ''
@@ -156,8 +166,10 @@ export class Site {
     return output
   }
 
-  assertFollowed(page) {
-    const missed = blocksOf(page).flatMap(({ heading }) => (this.followed.has(`${page}#${heading}`) ? [] : [heading]))
+  /** `isExpected` selects among the second-level headings. */
+  assertFollowed(page, isExpected = (_section) => true) {
+    const expected = stepsOf(page).filter((it) => isExpected(it.section))
+    const missed = expected.flatMap(({ heading }) => (this.followed.has(`${page}#${heading}`) ? [] : [heading]))
     assert.deepEqual(missed, [], `these sections of ${page} were not followed`)
   }
 

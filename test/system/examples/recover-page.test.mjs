@@ -1,7 +1,7 @@
 // @tier integration, full
 // @needs npm-registry
 // @seconds 100
-// Follows docs/operations/recover-directory.md with a real sshd, on hosts that release 0.5.0 installed.
+// Follows the recovery sections of docs/operations/deploy.md with a real sshd, on hosts that release 0.5.0 installed.
 // ODRADEK_RELEASED_ARCHIVE names an archive of that release that is already built.
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { releasedArchive } from '../../rig/released.mjs'
 import { needsMachines, startMachines } from './machines.mjs'
 
 const commandsOf = (heading) =>
-  blocksOf('docs/operations/recover-directory.md')
+  blocksOf('docs/operations/deploy.md')
     .filter((it) => it.heading === heading)
     .map((it) => it.code.replace('odradek recover directory', '$& --yes'))
 
@@ -52,12 +52,12 @@ test(
         writeFileSync(join(directory, 'node.pem'), issueCertificate(ca, clusterId, node, 'node', issuedAt))
       }
       const password = read('cluster/admin/password')
-      assert.match(await admin.run(commandsOf('The CA has expired')[0]), /is healthy/)
+      assert.match(await admin.run(commandsOf('Replace an expired CA')[0]), /is healthy/)
       assert.equal(read('cluster/admin/password'), password)
     })
 
     await t.test('a lost directory is rebuilt without a dead host, and clients keep working', async () => {
-      const [rebuild, finish] = commandsOf('The directory is lost or outdated')
+      const [rebuild, finish] = commandsOf('Rebuild a lost directory')
       const giveClientTheCa = () =>
         writeFileSync(
           join(admin.home, 'billing.properties'),
