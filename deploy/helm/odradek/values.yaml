@@ -1,8 +1,10 @@
-# docs/reference/helm.md describes these values.
+# docs/operations/kubernetes.md has the tasks. The schema refuses unknown values.
+# In a subchart, global.imageRegistry, global.imagePullSecrets and global.storageClass apply too.
 
 # The name of the StatefulSet and of the bootstrap Service. The default is <release>-<chart or alias>, or one of them if they are equal.
+# It has at most 48 characters. Another name is another, empty cluster.
 fullnameOverride: ''
-# For every object and pod.
+# For every object and pod, but not the volume claims.
 commonLabels: {}
 commonAnnotations: {}
 
@@ -13,25 +15,32 @@ image:
   # The default is the chart's appVersion.
   tag: ''
   pullPolicy: ''
+  # The guard and the hooks have their own service accounts, so name pull secrets here. They must exist before the release.
   pullSecrets: []
 
 # The first pods are the voters of the quorum: 1, 3 or 5. This number cannot change after the installation.
+# With 1, topics have one replica by default.
 controllers: 3
 # All pods. Those after the controllers are only brokers. The default is the number of controllers.
 replicas: null
 # The default is derived from the namespace, the name and the number of controllers.
+# Set it if clusters with the same names mirror each other or share a bucket.
 clusterId: ''
 
 # fsync or replication. With fsync, acknowledged records survive a power loss on all machines. replication is faster.
-# If empty, a new cluster uses fsync, and an existing one keeps its mode.
+# If empty, a new cluster uses fsync, and an existing one keeps its mode. So to undo replication, set fsync.
+# A cluster-wide log.flush.interval.messages from `odradek config set` or a restored backup overrides this value.
+# An image of 0.7.0 or earlier is durable only with an explicit fsync.
 durability: ''
 
-# Broker settings, such as num.partitions: 6.
+# Broker settings, such as num.partitions: 6. Those that the chart derives, such as listeners, are refused.
+# The values show in the pod spec, so take a password from a Secret, with extraEnv or a config provider.
 config: {}
 # Names of settings that the chart passes on without checking them, such as those of a newer image.
 uncheckedSettings: []
 
 tls:
+  # TLS on every port. The nodes authenticate each other with one shared certificate. An upgrade cannot change this value.
   enabled: false
   # A Secret with ca.crt and tls-combined.pem. Without one, the chart generates a CA and a certificate.
   existingSecret: ''
@@ -48,7 +57,7 @@ auth:
   # Clients log in with SCRAM, and need ACLs. Requires tls.enabled.
   enabled: false
 
-# Single sign-on through OpenID Connect. Requires auth.enabled.
+# Single sign-on through OpenID Connect. Requires auth.enabled, issuer, audience, clientId and adminGroup.
 oidc:
   enabled: false
   # Exactly as in the tokens' claims iss and aud.
@@ -56,10 +65,11 @@ oidc:
   audience: ''
   # The console's client.
   clientId: ''
-  # A Secret with client-secret. Without one, the console is a public client.
+  # A Secret with client-secret. Without one, the console is a public client. Pods read it when they start.
   existingSecret: ''
   # The setup Job gives this group the administrators' ACLs. An earlier group keeps them.
   adminGroup: ''
+  # JSON pointer to the groups in a token.
   groupsClaim: /groups
   # A Secret with ca.crt, if the provider has a private CA.
   caSecret: ''
@@ -71,24 +81,37 @@ ingress:
   className: ''
   # The default is the controller's certificate.
   tlsSecret: ''
-  # The controller must use HTTPS to the pods. The chart sets that for ingress-nginx.
+  # The controller must use HTTPS to the pods. The chart sets that, and cookie affinity, for ingress-nginx.
   annotations: {}
   serviceAnnotations: {}
 
+# Users with SCRAM logins. Requires auth.enabled.
 # - name: billing
+#   # A Secret with the key `password`. The default is a generated Secret <name>-user-<user>, in lower case with hyphens.
+#   existingSecret: ''
+#   # A change of the super users restarts the pods.
+#   superUser: false
+#   # Also allows SASL/PLAIN, which librdkafka before 2.6.1 needs. Every pod then holds the password, and accepts the old one until it
+#   # restarts. To withdraw the login, remove this field: `odradek user delete` affects only SCRAM.
+#   plain: false
+#   # Each entry has a role (producer or consumer) or a list of operations. Its resources are topics, groups, transactionalIds or
+#   # cluster, optionally prefixed, as for `odradek acl create`.
 #   acls:
 #     - { role: producer, topics: [orders] }
+#     - { operations: [describe, read], topics: [audit.], prefixed: true }
 users: []
 
+# partitions and replicationFactor apply only to a new topic; config also applies to an existing one.
 # - { name: orders, partitions: 6, config: { retention.ms: 7d } }
 topics: []
 
 # The text of a file for `odradek apply -f`, as from --set-file resourcesFile=resources.yaml.
-# To apply several files, join them with lines of `---`.
+# To apply several files, join them with lines of `---`. The text must be UTF-8, and fit a ConfigMap (1 MiB).
 # The values `users` and `topics` only add. This file also removes the settings and ACLs that a listed object no longer has.
 resourcesFile: ''
 
-# The Job that applies users, topics and resourcesFile.
+# The Job that applies users, topics and resourcesFile. One invalid entry stops all changes.
+# A new topic waits up to 10 minutes for enough brokers.
 setupJob:
   # Turn it off until a restore has finished, because a restore never changes an existing topic.
   enabled: true
@@ -99,15 +122,18 @@ setupJob:
   extraEnv: []
   annotations: {}
   podAnnotations: {}
-  # The default is 0.1 CPU and 256 MiB.
+  # The default is 0.1 CPU and 256 MiB. The hooks also get these resources, and podAnnotations.
   resources: {}
 
+# For the bootstrap Service, which includes pods that are not ready, and the headless Service.
 service:
   annotations: {}
   headlessAnnotations: {}
 
+# One Service for each pod, for clients outside Kubernetes.
 external:
   enabled: false
+  # Or NodePort, where each address's port is a node port of its own; or ClusterIP, behind your own proxy.
   type: LoadBalancer
   # The host:port at which clients outside Kubernetes reach each pod, in the order of the pods.
   addresses: []
@@ -115,17 +141,22 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
   externalTrafficPolicy: ''
+  # Allows this listener without auth.enabled.
   allowAnonymous: false
   # A Secret with tls.crt and tls.key for this listener only, such as one from a public issuer.
+  # It needs only the hosts of the addresses. Clients must trust its CA before you set it. A renewal needs no restart.
   tlsSecret: ''
 
+# Only the release's pods reach the controller and internal ports. The external listener and outgoing connections stay open.
 networkPolicy:
   enabled: false
   # The peers that reach the client ports, and those that reach the HTTP port. The default is the pods of this namespace.
   clients: []
   monitoring: []
+  # Further ingress rules.
   extraIngress: []
 
+# The account of the nodes and the setup Job. A created one has the StatefulSet's name by default.
 serviceAccount:
   create: false
   name: ''
@@ -139,49 +170,56 @@ guard:
   # The default requests 250m of CPU and 128Mi, with a limit of 512Mi.
   resources: {}
 
+# The schema registry on port 8081 of the bootstrap Service, with the clients' TLS and logins.
 schemaRegistry:
   enabled: false
 
 monitoring:
-  # Both need the Prometheus Operator.
+  # Both need the Prometheus Operator. The ServiceMonitor replaces the pods' prometheus.io annotations.
   serviceMonitor:
     enabled: false
     interval: 15s
     labels: {}
+  # A PrometheusRule with the alerts. They cover every cluster, so enable them in one release only.
   rules:
     enabled: false
     labels: {}
 
+# Each pod's volume. Kubernetes refuses a later change here, so resize the claims themselves.
 persistence:
   size: 100Gi
   storageClass: ''
 
-# There is no CPU limit, because throttling delays heartbeats. The page cache counts towards the memory limit.
+# Of each node. There is no CPU limit, because throttling delays heartbeats. The page cache counts towards the memory limit.
 resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 2Gi }
 
-# Each broker's rack is a label of its Kubernetes node.
+# Each broker's rack is a label of its Kubernetes node. A broker.rack in config or extraEnv takes precedence.
+# While only some brokers have a rack, the others count as one, and `odradek rebalance` needs --disable-rack-aware.
 rack:
   enabled: true
   label: topology.kubernetes.io/zone
-  # Needed before Kubernetes 1.35, which copies the zone to the pod. The pods then need the right to get nodes.
+  # Needed before Kubernetes 1.35, which copies the zone to the pod, and for a label other than the zone or the region.
+  # The pods then need the right to get nodes. Each keeps a copy of its rack on its volume, for an outage of the API server.
   readNodes: false
   # With readNodes. Turn it off if an administrator grants that right.
   createClusterRole: true
 
 # With `preferred`, pods may share a machine, and its failure can take down several replicas.
 antiAffinity: required
-# A podAntiAffinity here replaces antiAffinity.
+# A podAntiAffinity here replaces antiAffinity. A nodeAffinity applies to every pod of the chart.
 affinity: {}
 # The default spreads the pods over zones where possible. A constraint without a labelSelector selects the nodes' pods.
 topologySpreadConstraints: []
+# The same as serviceAccount.name.
+serviceAccountName: ''
+
+# For every pod: the nodes, the guard and the Jobs.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ''
-serviceAccountName: ''
 podLabels: {}
-podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -190,8 +228,12 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
-# Leaves the user and group ids to OpenShift.
+# Leaves the user and group ids to OpenShift. Without it, grant the nodes' security context constraint to the accounts
+# <name>-guard and <name>-secrets too, and to `default` for Argo CD's scale check.
 openShift: false
+
+# For the nodes only.
+podAnnotations: {}
 initContainers: []
 extraEnv: []
 extraVolumes: []

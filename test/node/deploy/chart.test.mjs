@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import kafkajs from 'kafkajs'
-import { parse } from 'yaml'
 import { chartDirectory, helmProgram } from '../../../scripts/lib/helm.mjs'
 import { root, without } from '../../rig/peers.mjs'
 import { produceAndConsume } from '../../rig/plain-server.mjs'
@@ -35,10 +34,9 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
     await succeeds(execute([process.execPath, join(root, 'scripts/manifests.mjs'), '--check']))
   })
 
-  test('the reference names every value', () => {
-    const page = readFileSync(join(root, 'docs/reference/helm.md'), 'utf8')
-    for (const key of Object.keys(parse(readFileSync(join(chartDirectory, 'values.yaml'), 'utf8'))))
-      assert.ok(page.includes(`\`${key}`), key)
+  test('values.yaml has a comment in every group of values', () => {
+    const groups = readFileSync(join(chartDirectory, 'values.yaml'), 'utf8').split('\n\n')
+    for (const group of groups) assert.match(group, /^ *# /m)
   })
 
   test('refuses misspelled and contradictory values', () => {

@@ -30,7 +30,7 @@ export interface Inventory {
 }
 
 const renamedIdentity = 'uninstalling.properties'
-/** The files of docs/reference/files.md, with their temporary forms. */
+/** The files of a log directory (docs/reference/server.md), with their temporary forms. */
 const dataFile =
   /^(?:\.odradek[_-]|odradek-journal|\.kafka_cleanshutdown|\.lock$|\.?meta\.properties\.|bootstrap\.checkpoint|[a-z-]+-offset-checkpoint|node\.\d+\.formatted)/
 const configFile = /^(?:apply|\.?(?:(?:server|applied)\.properties|(?:ca|public-ca|node|public)\.pem)(?:\.edited(?:\.\d+)?|\.[\da-f]{8})?)$/
