@@ -434,7 +434,7 @@ test('a returning replica of __consumer_offsets loses a deleted group', async ()
   )
 })
 
-test('the procedure in upgrades.md renews a replica that has already diverged', async () => {
+test('the procedure in upgrade.md renews a replica that has already diverged', async () => {
   const cluster = await setUp()
   const { world } = cluster
   await cluster.missTombstone()
