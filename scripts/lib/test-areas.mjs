@@ -171,6 +171,7 @@ export const areas = {
   'docs/': ['test/system/reference/'],
   'docs/build/': ['test/system/examples/'],
   'docs/operations/deploy': [productionPage],
+  'docs/operations/security': ['test/system/examples/security-guide'],
   'docs/operations/sign-on': ['test/system/examples/sign-on-guide'],
   'docs/operations/upgrade': [productionPage],
   'examples/': ['test/system/examples/'],

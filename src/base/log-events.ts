@@ -396,7 +396,8 @@ export const logEvents = {
     'durable-point-unreadable': '`odradek-durable-point` is corrupt.',
   },
   Audit: {
-    audit: 'A change was requested. The line names the principal, the address, the object and the result. See [the audit trail](audit.md).',
+    audit:
+      'A change was requested. The line names the principal, the address, the object and the result. See [the audit trail](../operations/security.md#audit-trail).',
     'audit-limited': 'Too many changes were refused to log each one. Changes that succeed are always logged.',
   },
   'Admin changes': {
