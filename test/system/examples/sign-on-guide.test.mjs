@@ -40,7 +40,14 @@ test("the chart reads the client secret from the guide's Secret", { skip: withou
   assert.deepEqual(env.find((it) => it.name === 'KAFKA_ODRADEK_CONSOLE_OIDC_CLIENT_SECRET').valueFrom.secretKeyRef, { name, key })
 })
 
-/** The steps of "Limit who can log in" in docs/reference/sign-on.md. */
+/** @param {string} flag */
+const applyTeamRights = (flag) => `odradek apply -f - ${flag} <<'EOF'\n${samplesOf(guide, 'Give a team rights', 'yaml')}EOF`
+
+test("the guide's resource file is valid", async () => {
+  assert.match(await runInShell(applyTeamRights('--check')), /1 group/)
+})
+
+/** The guide's steps under "Limit who can log in". */
 async function limitLogins(realm, groupName) {
   const client = await clientOf(realm)
   const { id: mapperId, ...mapper } = client.protocolMappers.find((it) => it.name === 'audience')
@@ -86,7 +93,7 @@ if (runsAllVariants) {
 
     await t.test('a team gets only the rights of its ACLs', async () => {
       await noRights.waitFor()
-      await run(samplesOf(guide, 'Give a team rights', 'sh'))
+      await run(applyTeamRights('--yes'))
       await bob.getByRole('link', { name: 'orders' }).waitFor()
       assert.equal(await statusOf(bob, '/topics/orders'), 200)
       assert.equal(await statusOf(bob, '/topics/salaries'), 403)
