@@ -33,7 +33,7 @@ const panelQueries = dashboard.panels
   .flatMap(({ targets = [] }) => targets)
   .map(({ expr }) => expr.replaceAll('$job', job).replaceAll('$instance', '.*').replaceAll('$__rate_interval', '1m'))
 
-/** The remarks of `promtool check metrics` that follow from the names in Kafka's dashboards. docs/reference/metric-sources.md lists them. */
+/** The remarks of `promtool check metrics` that follow from the names in Kafka's dashboards. */
 const remarksOnKafkaNames = [
   /^kafka_\S+ (label|metric) names should be written in 'snake_case' not 'camelCase'$/,
   /^kafka_\S+ non-summary metrics should not have "quantile" label$/,
