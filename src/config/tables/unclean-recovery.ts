@@ -12,6 +12,6 @@ export const replicaWaitKey = int('odradek.unclean.recovery.wait.ms', 30_000, 'm
   mode: 'cluster-wide',
   valid: atLeast(-1),
   does:
-    'How long a partition with `flush.messages=1` and no leader [waits for a missing replica](recovery.md#a-partition-without-a-leader), ' +
+    'How long a partition with `flush.messages=1` and no leader [waits for a missing replica](../operations/recovery.md#a-partition-without-a-leader), ' +
     'once two in-sync replicas have reported intact logs. With weaker evidence, it waits ten times as long. -1 waits without limit.',
 })

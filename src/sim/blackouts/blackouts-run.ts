@@ -151,7 +151,7 @@ export class BlackoutsRun {
 
   /**
    * The controller ignores a log with an impossible leader epoch. If the topic is not durable, that log may have the only copy of some
-   * records, so the partition waits for an operator (docs/reference/recovery.md, "A partition without a leader").
+   * records, so the partition waits for an operator (docs/operations/recovery.md, "Limits").
    */
   private async maybeElectManually(): Promise<void> {
     const { context } = this

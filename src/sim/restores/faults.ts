@@ -115,7 +115,7 @@ export class RestoreFaults {
     await sleep(world, prng.between(0, 1_500))
   }
 
-  /** The restore of docs/reference/snapshots.md. */
+  /** "Restore from snapshots" in docs/operations/recovery.md. */
   private async rollBack(): Promise<void> {
     const { world, nodes, prng } = this.context
     const backup = this.backups.at(-1)

@@ -21,7 +21,7 @@ export interface RestoresOptions {
   readonly hasSmallSegments: boolean
   /**
    * Images are snapshots of block devices, whose files look like the originals. Otherwise they are copies of files. A broker cannot tell a
-   * restored snapshot from a crash (docs/reference/recovery.md), so such runs reboot it, and have no topic with `flush.messages=1`.
+   * restored snapshot from a crash (docs/operations/recovery.md), so such runs reboot it, and have no topic with `flush.messages=1`.
    */
   readonly hasBlockImages: boolean
   /** Each follows a backup and further activity, and ends with the operator's remedies. */

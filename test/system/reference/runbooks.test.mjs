@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { problemKinds } from '../../../dist/admin/health/problem.js'
 import { root } from '../../rig/peers.mjs'
-import { parseSections, sections, withReference } from '../runbooks/sections.mjs'
+import { parseSections, sections } from '../runbooks/sections.mjs'
 
 test('every runbook has a test that must run all its commands', () => {
   const directory = join(root, 'test/system/runbooks')
@@ -29,20 +29,6 @@ test('commands are found in code blocks, list items, tables and sentences', () =
     [
       ['Title', 'odradek health'],
       ['Fault', 'rm -f a b', 'odradek node list', 'odradek cluster quorum status', 'kafka-dump-log'],
-    ],
-  )
-})
-
-test('a command in the reference belongs to the runbook with its heading, or needs its own test', () => {
-  const reference = parseSections('# Prose\n\n## Fault\n\n`odradek health`, `odradek doctor`\n\n## Other\n\n`odradek node list`')
-  assert.deepEqual(
-    withReference(parseSections('## Fault\n\n`odradek health`'), reference).map(({ heading, commands }) => [
-      heading,
-      ...commands.map((it) => it.text),
-    ]),
-    [
-      ['Fault', 'odradek health', 'odradek doctor'],
-      ['Other', 'odradek node list'],
     ],
   )
 })

@@ -21,7 +21,7 @@ async function restartTwoEmpty(book, deployment) {
   deployment.loseDisks(emptied)
   for (const node of emptied) {
     node.environment = { CLUSTER_ID: deployment.cluster.clusterId }
-    node.startedBy = ['sh', '-c', `exec "$@" ${book.quote('server --from-env').replace('server ', '')}`, 'sh']
+    node.startedBy = ['sh', '-c', 'exec "$@" --from-env', 'sh']
     node.spawn()
     Object.assign(node, { environment: {}, startedBy: [] })
   }
@@ -58,8 +58,6 @@ async function formNewCluster(book, deployment) {
 }
 
 runbook('Nodes with empty disks', staticQuorum, async (book, deployment) => {
-  // The table only names this tool as a cause.
-  book.skip('kafka-storage format')
   const { survivor, emptied } = await restartTwoEmpty(book, deployment)
   for (const node of emptied) assert.match(await book.untilLogged(node, 'quorum-awaits-voters'), /waits for voters? 1/)
   await deployment.start([survivor])
@@ -146,7 +144,7 @@ runbook('A lost quorum', intactQuorum, async (book, deployment) => {
   await book.untilLogged(lost, 'partition-unknown-after-recovery')
   await book.see('A deleted topic').run('restore orders', { values: { orders: 'late' } })
   assert.deepEqual(await deployment.read('late'), ['after-the-survivor'])
-  await book.run('config delete')
+  await book.see('Metadata that went back in time').run('config delete')
   await book.untilHealthy()
 
   // The new voters carry the cluster without the survivor.

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../rig/peers.mjs'
 
-const pages = ['docs/operations/recovery.md', 'docs/operations/backup.md', 'docs/reference/snapshots.md']
+const pages = ['docs/operations/recovery.md', 'docs/operations/backup.md']
 const outputBlock = /^ *```text\n[^]*?^ *```$/gm
 const cronSchedule = /^(?:[\d*]+ +){5}/
 const inlineCommand = /^(odradek |kafka-[a-z-]+( |$))/
@@ -37,21 +37,6 @@ export function parseSections(markdown) {
     })
 }
 
-/**
- * Adds each section of the reference to the runbook with its heading, whose test must then run its commands too.
- * A section with commands and no runbook needs its own test.
- * @param {Section[]} runbooks @param {Section[]} reference @returns {Section[]}
- */
-export function withReference(runbooks, reference) {
-  const headings = new Set([...runbooks, ...reference.filter((it) => it.commands.length > 0)].map((it) => it.heading))
-  return Array.from(headings, (heading) => {
-    const parts = [...runbooks, ...reference].filter((it) => it.heading === heading)
-    const commands = parts.flatMap((it) => it.commands)
-    const distinct = commands.filter(({ text }, index) => commands.findIndex((it) => it.text === text) === index)
-    return { heading, code: parts.flatMap((it) => it.code), commands: distinct }
-  })
-}
-
 const read = (/** @type {string} */ page) => parseSections(readFileSync(join(root, page), 'utf8'))
 
-export const sections = withReference(pages.flatMap(read), read('docs/reference/recovery.md'))
+export const sections = pages.flatMap(read).filter(({ heading, commands }) => heading !== 'Limits' || commands.length > 0)

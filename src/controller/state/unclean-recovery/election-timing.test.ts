@@ -58,7 +58,7 @@ function rounds(...facts: readonly TimingFacts[]): readonly Timing[] {
 const situations = (...facts: readonly TimingFacts[]): readonly string[] => rounds(...facts).map((it) => it.situation)
 const times = [0, 4_999, 5_000, 29_999, 30_000, 299_999, 300_000, 1e9]
 
-/** The table of "A partition without a leader" in docs/reference/recovery.md. */
+/** The table of "A partition without a leader" in docs/operations/recovery.md. */
 function documentedWait({ replicas, isDurable, isEnabled, waitMs }: World): number {
   const count = (...kinds: Fate[]): number => replicas.filter((it) => kinds.includes(it)).length
   const intact = isDurable ? count('intact') : 0
@@ -71,7 +71,7 @@ function documentedWait({ replicas, isDurable, isEnabled, waitMs }: World): numb
   return back === replicas.length ? 5_000 : 30_000
 }
 
-/** Adds the two exceptions that the manual names: topics that allow unclean elections, and brokers of an earlier release. */
+/** Adds two exceptions to that table: topics that allow unclean elections, and brokers of an earlier release. */
 function documentedElection(world: World): readonly [at: number, situation: string] {
   const has = (...kinds: Fate[]): boolean => world.replicas.some((it) => kinds.includes(it))
   const waitMs = documentedWait(world)

@@ -66,7 +66,7 @@ export class History {
     for (const id of this.world.nodes.keys()) this.world.kill(id)
   }
 
-  /** Returns a function that gives a stopped cluster the present volumes and ensemble, as docs/reference/snapshots.md describes. */
+  /** Returns a function that gives a stopped cluster the present volumes and ensemble, as docs/operations/recovery.md describes. */
   snapshot({ hasLogs = true } = {}): (target: History) => void {
     const values = [...this.values]
     const znodes = this.world.ensemble?.image()
