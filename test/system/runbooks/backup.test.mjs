@@ -19,7 +19,9 @@ const backUp = (book, values, status) => book.see('Back up').run('backup create'
 const restore = (book, values) => book.run('backup restore', { cwd, values: { ...options.values, ...values }, add: ['-y'] })
 const listed = async (book) => (await book.see('Back up').run('backup list', options)).match(/^\d{8}T\S+/gm)
 
-runbook('Back up and restore', kraft, async ({ section }) => assert.deepEqual(section.commands, []), full)
+const hasNoCommands = async ({ section }) => assert.deepEqual(section.commands, [])
+
+runbook('Back up and restore', kraft, hasNoCommands, full)
 
 runbook('Back up', kraft, async (book) => {
   await book.run('openssl', options)
@@ -135,3 +137,8 @@ runbook(
   },
   full,
 )
+
+runbook('Protect backups', kraft, hasNoCommands, full)
+runbook('Troubleshoot a restore', kraft, hasNoCommands, full)
+runbook('Output for scripts', kraft, hasNoCommands, full)
+runbook('Limits of backups', kraft, hasNoCommands, full)
