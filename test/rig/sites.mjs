@@ -15,7 +15,7 @@ const credentialsDirectory = temporaryDirectory('credentials')
 /** All sites share a certificate authority, so that clients can move between them. @type {ReturnType<typeof secureSetup> | undefined} */
 let security
 
-/** The rights that docs/reference/mirroring.md names for a link's user. */
+/** The rights that docs/operations/mirroring.md names for a link's user. */
 const linkRights = [
   '--topic * --operation Read --operation DescribeConfigs',
   '--group * --operation Describe',

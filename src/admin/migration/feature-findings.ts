@@ -13,7 +13,7 @@ export const mirroringAlternative = finding(
   'mirroring',
   [],
   'If you cannot replace the nodes, as with hosted Kafka, or cannot remove a blocker, mirror this cluster. Offsets stay the same.',
-  "On a new Odradek cluster, run 'odradek mirror create', and switch with 'odradek mirror promote'. See docs/operations/switch-sites.md.",
+  "On a new Odradek cluster, run 'odradek mirror create', and switch with 'odradek mirror promote'. See docs/operations/mirroring.md.",
 )
 
 export const zooKeeperMode = finding(

@@ -1,7 +1,7 @@
 // @tier integration, full
 // @alone runs six nodes and nine client processes
 // @seconds 110
-// Runs every client that follows a switch according to the table in docs/reference/mirroring.md. ./run.mjs also runs the others.
+// Runs every client that follows a switch according to the table in docs/operations/mirroring.md. ./run.mjs also runs the others.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ const rolesByHeading = {
 const switchesByCell = { both: ['redirect', 'failover'], redirect: ['redirect'], failover: ['failover'], neither: [] }
 
 function readTable() {
-  const [table] = /^\| Client \|.*(\n\|.*)+/m.exec(readFileSync(join(root, 'docs', 'reference', 'mirroring.md'), 'utf8'))
+  const [table] = /^\| Client \|.*(\n\|.*)+/m.exec(readFileSync(join(root, 'docs', 'operations', 'mirroring.md'), 'utf8'))
   const [[, ...headings], , ...rows] = table.split('\n').map((line) => line.slice(2, -2).split(' | '))
   return rows.flatMap(([title, ...cells]) => {
     const client = Object.keys(clients).find((it) => clients[it].title === title)
