@@ -1,4 +1,4 @@
-// npm run outages: measures how faults stall and slow stock clients, and prints the tables of docs/reference/measurements.md (test/broker/outages).
+// npm run outages: measures how faults stall and slow stock clients, and prints the tables of docs/performance.md (test/broker/outages).
 // Results and logs stay in .build/outages, so the table can be measured one row at a time.
 // Exit status: 1 if an acknowledged record was lost, odradek/client duplicated, reordered or skipped one, or a measurement could not run.
 import { prepare } from './prepare.mjs'

@@ -1,4 +1,4 @@
-// The lasting faults of `npm run outages`. docs/reference/measurements.md describes them.
+// The lasting faults of `npm run outages`. docs/performance.md describes them.
 import { slowDisks } from '../../system/chaos/slow-disks.mjs'
 
 /**

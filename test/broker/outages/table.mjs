@@ -1,4 +1,4 @@
-// Stores the latest result of each fault, implementation and client, and formats the results as the tables of docs/reference/measurements.md.
+// Stores the latest result of each fault, implementation and client, and formats the results as the tables of docs/performance.md.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clientsOf, libraries } from './clients.mjs'
