@@ -13,7 +13,7 @@ const confirmingIntervalMs: Millis = 300
 const probeIntervalMs: Millis = 500
 
 /**
- * Whether this broker can reach one other broker (decision 0071).
+ * Whether this broker can reach one other broker ("A broken link" in docs/internals/failover.md).
  *
  *   reachable          --a request is overdue-->                overdue
  *   reachable, overdue --a request fails-->                     failing

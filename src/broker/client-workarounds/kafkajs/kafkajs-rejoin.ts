@@ -87,7 +87,7 @@ export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
 }
 
 /**
- * Makes kafkajs consumers find their group's new coordinator (decision 0076). kafkajs looks up a coordinator only when it joins, and it
+ * Makes kafkajs consumers find their group's new coordinator. kafkajs looks up a coordinator only when it joins, and it
  * rejoins when a fetch fails with NOT_LEADER_OR_FOLLOWER. After a coordinator stops, one fetch of each member therefore gets that error.
  * A rejoin discards the consumer's uncommitted positions, so a healthy consumer must not get it.
  *

@@ -13,8 +13,8 @@ interface Impairment {
 }
 
 /**
- * The directed graph of the brokers that cannot reach each other, from their heartbeats (decision 0071). It is not in the log: a new
- * controller has it after two heartbeats. A mistake here costs availability but never data.
+ * The directed graph of the brokers that cannot reach each other, from their heartbeats (docs/internals/failover.md).
+ * It is not in the log: a new controller has it after two heartbeats. A mistake here costs availability but never data.
  *
  *   working  --`from` lists `to` in a heartbeat-->                        reported
  *   reported --`to` sends a heartbeat-->                                  broken
