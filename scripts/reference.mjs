@@ -76,7 +76,7 @@ function authorizationPage() {
 
 ${generatedNote}
 
-With an [authorizer](security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
+With an [authorizer](../operations/security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
 missing right gives the resource's error, such as \`TOPIC_AUTHORIZATION_FAILED\`. The controller checks forwarded requests against the client's
 principal and address.
 
@@ -123,7 +123,7 @@ function configurationPage() {
 ${generatedNote}
 
 Keys, types and valid values are Kafka's, except for the keys that start with \`odradek.\`. A few
-[defaults differ](kafka-differences.md#defaults).
+[defaults differ](compatibility.md#defaults).
 
 - An invalid value in \`server.properties\` prevents start-up, and an unknown key produces a warning. Both give the line number.
 - A Kafka key that [has no effect](#accepted-but-ignored) produces one warning.
