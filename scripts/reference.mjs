@@ -50,7 +50,7 @@ and a request for one closes the connection.
 |---|---|---|---|
 ${rows.join('\n')}
 
-The keys from 20000 are [private APIs](../internals/private-protocol.md) for Odradek's nodes and tools. They are advertised only to its own clients.
+The keys from 20000 are private APIs for Odradek's nodes and tools. They are advertised only to its own clients.
 
 As in Kafka, Produce is advertised from version 0 for the sake of older librdkafka releases. A request below version 3 closes the connection.
 
