@@ -4,16 +4,19 @@
 # The name of the StatefulSet and of the bootstrap Service. The default is <release>-<chart or alias>, or one of them if they are equal.
 # It has at most 48 characters. Another name is another, empty cluster.
 fullnameOverride: ''
-# For every object and pod, but not the volume claims.
+# Labels for every object and pod, but not the volume claims.
 commonLabels: {}
+# Annotations for the same objects.
 commonAnnotations: {}
 
 image:
   # The registry's host and path. global.imageRegistry overrides it.
   registry: ''
+  # The image's name in that registry.
   repository: odradek
   # The default is the chart's appVersion.
   tag: ''
+  # If empty, Kubernetes chooses it from the tag.
   pullPolicy: ''
   # The guard and the hooks have their own service accounts, so name pull secrets here. They must exist before the release.
   pullSecrets: []
@@ -57,11 +60,12 @@ auth:
   # Clients log in with SCRAM, and need ACLs. Requires tls.enabled.
   enabled: false
 
-# Single sign-on through OpenID Connect. Requires auth.enabled, issuer, audience, clientId and adminGroup.
+# If enabled, staff log in through OpenID Connect. Requires auth.enabled, issuer, audience, clientId and adminGroup.
 oidc:
   enabled: false
-  # Exactly as in the tokens' claims iss and aud.
+  # Exactly as in the tokens' claim iss.
   issuer: ''
+  # Exactly as in their claim aud.
   audience: ''
   # The console's client.
   clientId: ''
@@ -74,7 +78,8 @@ oidc:
   # A Secret with ca.crt, if the provider has a private CA.
   caSecret: ''
 
-# An Ingress for the console. Requires auth.enabled. It serves no metrics, unless the image is of 0.7.0 or earlier.
+# If enabled, an Ingress serves the console at host, through the controller of className.
+# Requires auth.enabled. It serves no metrics, unless the image is of 0.7.0 or earlier.
 ingress:
   enabled: false
   host: ''
@@ -83,6 +88,7 @@ ingress:
   tlsSecret: ''
   # The controller must use HTTPS to the pods. The chart sets that, and cookie affinity, for ingress-nginx.
   annotations: {}
+  # For the Service behind the Ingress.
   serviceAnnotations: {}
 
 # Users with SCRAM logins. Requires auth.enabled.
@@ -120,17 +126,20 @@ setupJob:
   # The passwords that resourcesFile names:
   # - { name: MAILER_PASSWORD, valueFrom: { secretKeyRef: { name: mailer, key: password } } }
   extraEnv: []
+  # For the Job.
   annotations: {}
+  # For its pod.
   podAnnotations: {}
   # The default is 0.1 CPU and 256 MiB. The hooks also get these resources, and podAnnotations.
   resources: {}
 
-# For the bootstrap Service, which includes pods that are not ready, and the headless Service.
 service:
+  # For the bootstrap Service, which includes pods that are not ready.
   annotations: {}
+  # For the headless Service.
   headlessAnnotations: {}
 
-# One Service for each pod, for clients outside Kubernetes.
+# If enabled, each pod has a Service for clients outside Kubernetes. Each gets loadBalancerSourceRanges and externalTrafficPolicy.
 external:
   enabled: false
   # Or NodePort, where each address's port is a node port of its own; or ClusterIP, behind your own proxy.
@@ -147,16 +156,19 @@ external:
   # It needs only the hosts of the addresses. Clients must trust its CA before you set it. A renewal needs no restart.
   tlsSecret: ''
 
-# Only the release's pods reach the controller and internal ports. The external listener and outgoing connections stay open.
+# If enabled, only the release's pods reach the controller and internal ports.
+# The external listener and outgoing connections stay open.
 networkPolicy:
   enabled: false
-  # The peers that reach the client ports, and those that reach the HTTP port. The default is the pods of this namespace.
+  # The peers that reach the client ports. The default is the pods of this namespace.
   clients: []
+  # The same for the HTTP port. Name a Prometheus in another namespace here.
   monitoring: []
   # Further ingress rules.
   extraIngress: []
 
-# The account of the nodes and the setup Job. A created one has the StatefulSet's name by default.
+# The account of the nodes and the setup Job. With create, the chart creates it, with these annotations.
+# Its name is then the StatefulSet's by default.
 serviceAccount:
   create: false
   name: ''
@@ -170,22 +182,23 @@ guard:
   # The default requests 250m of CPU and 128Mi, with a limit of 512Mi.
   resources: {}
 
-# The schema registry on port 8081 of the bootstrap Service, with the clients' TLS and logins.
+# If enabled, the schema registry listens on port 8081 of the bootstrap Service, with the clients' TLS and logins.
 schemaRegistry:
   enabled: false
 
+# Both objects need the Prometheus Operator.
 monitoring:
-  # Both need the Prometheus Operator. The ServiceMonitor replaces the pods' prometheus.io annotations.
+  # If enabled, a ServiceMonitor with these labels scrapes the pods at this interval. It replaces their prometheus.io annotations.
   serviceMonitor:
     enabled: false
     interval: 15s
     labels: {}
-  # A PrometheusRule with the alerts. They cover every cluster, so enable them in one release only.
+  # If enabled, a PrometheusRule with these labels holds the alerts. They cover every cluster, so enable them in one release only.
   rules:
     enabled: false
     labels: {}
 
-# Each pod's volume. Kubernetes refuses a later change here, so resize the claims themselves.
+# The size and storageClass of each pod's volume. Kubernetes refuses a later change here, so resize the claims themselves.
 persistence:
   size: 100Gi
   storageClass: ''
@@ -195,7 +208,7 @@ resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 2Gi }
 
-# Each broker's rack is a label of its Kubernetes node. A broker.rack in config or extraEnv takes precedence.
+# If enabled, each broker's rack is this label of its Kubernetes node. A broker.rack in config or extraEnv takes precedence.
 # While only some brokers have a rack, the others count as one, and `odradek rebalance` needs --disable-rack-aware.
 rack:
   enabled: true
@@ -215,11 +228,15 @@ topologySpreadConstraints: []
 # The same as serviceAccount.name.
 serviceAccountName: ''
 
-# For every pod: the nodes, the guard and the Jobs.
+# Selects the machines of every pod: the nodes, the guard and the Jobs.
 nodeSelector: {}
+# The taints that every pod tolerates.
 tolerations: []
+# The priority of every pod.
 priorityClassName: ''
+# Further labels for every pod.
 podLabels: {}
+# The user, groups and seccomp profile of every pod.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -232,9 +249,13 @@ podSecurityContext:
 # <name>-guard and <name>-secrets too, and to `default` for Argo CD's scale check.
 openShift: false
 
-# For the nodes only.
+# Annotations for the nodes' pods.
 podAnnotations: {}
+# Containers that run before each node.
 initContainers: []
+# Further environment variables for each node.
 extraEnv: []
+# Further volumes for each node's pod.
 extraVolumes: []
+# The mounts of those volumes in the node's container.
 extraVolumeMounts: []

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import kafkajs from 'kafkajs'
+import { isMap, parseDocument } from 'yaml'
 import { chartDirectory, helmProgram } from '../../../scripts/lib/helm.mjs'
 import { root, without } from '../../rig/peers.mjs'
 import { produceAndConsume } from '../../rig/plain-server.mjs'
@@ -21,6 +22,18 @@ const variableOf = (values, name) =>
   ofKind(render(values), 'StatefulSet')[0].spec.template.spec.containers[0].env.find((it) => it.name === name).value
 const monitoring = { serviceMonitor: { enabled: true }, rules: { enabled: true } }
 
+/** Kubernetes defines the fields of these values. */
+const kubernetesObjects = new Set(['resources', 'podSecurityContext'])
+
+function unexplainedValues(text, map = parseDocument(text).contents, path = '', parentComments = '') {
+  return map.items.flatMap(({ key, value }) => {
+    const [comment] = /(?:^ *#.*\n)* *(?![^])/m.exec(text.slice(0, key.range[0]))
+    if (isMap(value) && value.items.length > 0 && !kubernetesObjects.has(key.value))
+      return unexplainedValues(text, value, `${path}${key.value}.`, parentComments + comment)
+    return comment.includes('#') || parentComments.split(/\W/).includes(key.value) ? [] : [path + key.value]
+  })
+}
+
 async function succeeds(running) {
   const { status, stdout, stderr } = await running
   assert.equal(status, 0, stdout + stderr)
@@ -34,9 +47,9 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
     await succeeds(execute([process.execPath, join(root, 'scripts/manifests.mjs'), '--check']))
   })
 
-  test('values.yaml has a comment in every group of values', () => {
-    const groups = readFileSync(join(chartDirectory, 'values.yaml'), 'utf8').split('\n\n')
-    for (const group of groups) assert.match(group, /^ *# /m)
+  test('every value has a comment, or the comment of a parent names it', () => {
+    assert.deepEqual(unexplainedValues(readFileSync(join(chartDirectory, 'values.yaml'), 'utf8')), [])
+    assert.deepEqual(unexplainedValues('# Has b.\na:\n  b: 1\n  # Own\n  c: 1\n  d: 1\ne: {}\n'), ['a.d', 'e'])
   })
 
   test('refuses misspelled and contradictory values', () => {
