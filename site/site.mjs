@@ -5,6 +5,7 @@ import sirv from 'sirv'
 import { build } from 'vitepress'
 import { root } from '../scripts/lib/paths.mjs'
 import { writeSiteFiles } from '../scripts/lib/site-pages.mjs'
+import { writeRedirects } from '../scripts/lib/site-redirects.mjs'
 import { siteDirectory } from '../scripts/lib/site-tools.mjs'
 
 const outDir = join(siteDirectory, '.build', 'html')
@@ -12,6 +13,7 @@ const outDir = join(siteDirectory, '.build', 'html')
 export async function buildSite(base = '/') {
   writeSiteFiles(root, join(siteDirectory, '.build', 'pages'))
   await build(siteDirectory, { base, outDir })
+  writeRedirects(root, outDir)
 }
 
 /** Returns the HTTP request handler for the built site. */

@@ -13,7 +13,7 @@ export const anchorOf = (heading) =>
     .replaceAll(' ', '-')
 
 /** @param {string} file */
-const anchorsOf = (file) => (proseOf(file).match(/(?<=^#+ ).+/gm) ?? []).map(anchorOf)
+export const anchorsOf = (file) => (proseOf(file).match(/(?<=^#+ ).+/gm) ?? []).map(anchorOf)
 
 /** Includes images. `target` is an absolute path, and `exists` also covers the anchor. @param {string} file */
 export function linksOf(file) {

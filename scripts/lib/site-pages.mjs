@@ -4,7 +4,7 @@ import { dirname, extname, join, posix, relative, sep } from 'node:path'
 import { linksOf, proseOf } from './markdown-links.mjs'
 
 const CONTRIBUTORS_SECTION = 'Internals'
-/** Site paths that only contributors need. They are built, because guides link to them, but are not searched. */
+/** Site paths that only contributors need. They are built, so that the contents can link to them, but are not searched. */
 const CONTRIBUTORS_PAGES = /^(internals\/|decisions\/|project\/(CONTRIBUTING\.md|test\/|bench\/))/
 
 const contentsOf = (root) => join(root, 'docs', 'README.md')

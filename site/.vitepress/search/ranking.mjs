@@ -18,10 +18,10 @@ const MISSING_WORDS_LOSS = 0.25
 
 /** The first match applies. Guides have the weight 1. */
 const PAGE_WEIGHTS = [
-  [/\/(CHANGELOG|reference\/upgrades)\b/, 0.5],
+  [/\/CHANGELOG\b/, 0.5],
+  // The steps for old releases touch every subject.
+  [/\/operations\/upgrade\b.*#(from|to)-\d/, 0.5],
   [/\/(reference|project)\//, 0.75],
-  // These pages describe lost records or failed logins of one feature, in the words of a general question.
-  [/\/troubleshooting\/(mirroring|sign-on|tiered-storage)\b/, 0.8],
   [/\/concepts\//, 1.07],
 ]
 /** The gain of a title whose words are all in the question. */

@@ -4,32 +4,35 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
+import { runInNewContext } from 'node:vm'
+import { anchorsOf } from '../../../scripts/lib/markdown-links.mjs'
 import { pathsBelow, root } from '../../../scripts/lib/paths.mjs'
 import { navigationOf, siteFilesOf } from '../../../scripts/lib/site-pages.mjs'
+import { movedPagesOf, redirectOf } from '../../../scripts/lib/site-redirects.mjs'
 import { linkTextsOf, searchEntriesOf } from '../../../site/.vitepress/search/entries.mjs'
 import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
 /** Each question, and the page or section that must be among the first three results. The questions are model-written and model-labelled. */
 const QUESTIONS = {
-  'consumer lag': 'operations/consumer-groups',
+  'consumer lag': 'operations/cli#consumer-lag',
   'renew certificate': 'operations/deploy',
-  'how do I add a broker': 'operations/add-broker',
+  'how do I add a broker': 'operations/maintenance#add-a-broker',
   'disk full': 'operations/recovery',
   'restore a backup': 'operations/backup',
-  'exactly once': 'build/exactly-once',
+  'exactly once': 'build/client#process-each-record-exactly-once',
   'delayed jobs': 'build/queues',
   'rolling upgrade': 'operations/upgrade',
   'migrate from kafka': 'operations/migrate',
   'node does not start': 'troubleshooting/start-up',
-  'reset offsets': 'operations/consumer-groups',
-  'increase partitions': 'operations/topics',
-  'install on k8s': 'operations/containers',
+  'reset offsets': 'operations/cli#reset-the-offsets',
+  'increase partitions': 'operations/cli#add-partitions-or-replicas',
+  'install on k8s': 'operations/kubernetes',
   'under-replicated partitions': 'operations/alerts',
   'consumer keeps rebalancing': 'troubleshooting/clients',
   'consumer not receiving messages': 'troubleshooting/clients',
@@ -45,10 +48,10 @@ const QUESTIONS = {
   'cancel a job': 'build/queues#cancel-a-job',
   'switch from bullmq': 'build/move-from-bullmq',
   SSO: 'operations/sign-on',
-  Ingress: 'reference/sign-on#ingress',
-  'skip a bad message': 'operations/consumer-groups#skip-a-record-that-blocks-a-partition',
-  'poison pill': 'build/retries',
-  'visibility timeout': 'reference/client#locks',
+  Ingress: 'operations/sign-on#ingress',
+  'skip a bad message': 'operations/cli#skip-a-record-that-blocks-a-partition',
+  'poison pill': 'build/client#retries-and-dead-letters',
+  'visibility timeout': 'build/client#locks',
   'pub/sub to multiple subscribers': 'concepts/groups#consumer-groups',
   'multi AZ rack awareness': 'concepts/replication#racks-and-availability-zones',
   'point in time recovery': 'operations/backup#go-back-to-before-a-mistake',
@@ -58,7 +61,7 @@ const QUESTIONS = {
   'I deleted a topic by accident': 'operations/recovery#a-deleted-topic',
   'send an email 10 minutes later': 'build/queues#delay-a-job',
   'write to the database and publish atomically': 'build/outbox',
-  'keep messages forever': 'operations/topics#change-the-retention-or-another-setting',
+  'keep messages forever': 'operations/cli#change-the-retention-or-another-setting',
   // Rows without code, and list items
   'what is a tombstone': 'concepts/glossary#item_tombstone',
   'encryption at rest': 'project/SECURITY#item_encryption-at-rest',
@@ -69,7 +72,7 @@ const QUESTIONS = {
   'KafkaJSProtocolError at createErrorFromCode in the billing service: This server does not host this topic-partition':
     'troubleshooting/clients#row_this-server-does-not-host-this-topic-partition',
   // Typos and unfinished words
-  'kuberentes deployment': 'operations/containers',
+  'kuberentes deployment': 'operations/kubernetes',
   'retenton policy': 'concepts/topics#retention-and-log-compaction',
   grafa: 'operations/monitoring',
 }
@@ -113,6 +116,22 @@ test("the site has every page of the manual, and searches all but the contributo
     assert.ok(searched.has(path), `no link leads from docs/README.md to ${path}`)
     assert.equal(searched.get(path), !/^docs\/(README|internals|decisions)/.test(path), path)
   }
+})
+
+test('each moved page is gone, and its successor exists', () => {
+  for (const [source, target] of movedPagesOf(root)) {
+    const [page, anchor] = target.split('#')
+    assert.ok(!existsSync(join(root, 'docs', source)), `a redirect would replace ${source}`)
+    assert.ok(existsSync(join(root, 'docs', page)), `${source} leads to ${page}, which does not exist`)
+    assert.ok(anchor === undefined || anchorsOf(join(root, 'docs', page)).includes(anchor), `${target} does not exist`)
+  }
+})
+
+test('a redirect keeps an anchor that the successor has, and otherwise leads to its own section', (t) => {
+  const manual = manualOf(t, { 'docs/new.md': '# New\n## Kept\n## Section' })
+  const html = redirectOf(manual, 'reference/old.md', 'new.md#section')
+  const follow = (hash) => runInNewContext(/<script>(.*)<\/script>/.exec(html)[1], { location: { hash, replace: (url) => url } })
+  assert.deepEqual(['#kept', '#gone', ''].map(follow), ['../new.html#kept', '../new.html#section', '../new.html#section'])
 })
 
 test('sections and anchored table rows are separate search entries, below their headings', () => {
@@ -212,6 +231,12 @@ if (runsAllVariants) {
         }
       }
       assert.deepEqual(broken, [])
+    })
+
+    test('the address of a removed page leads to its successor', async (t) => {
+      const page = await browser.open(t, url)
+      await page.goto(`${url}reference/recovery.html#a-lost-quorum`, { waitUntil: 'commit' })
+      await page.waitForURL(`${url}operations/recovery.html#a-lost-quorum`)
     })
 
     test('the search finds the right page without a network', async (t) => {
