@@ -1,4 +1,5 @@
-// npm run check: types (by compiling), type-aware lint, paths of functions, formatting, generated pages, and the project's own rules (tidy.mjs).
+// npm run check: types (by compiling), type-aware lint, paths of functions, formatting, generated pages, the manual's size,
+// and the project's own rules (tidy.mjs).
 import { join } from 'node:path'
 import { complexityStep, lintedDirectories, lintStep, runSteps, typeStep } from './lib/check-steps.mjs'
 import { checkFormatting } from './lib/format-cache.mjs'
@@ -13,6 +14,7 @@ const others = [
   typeStep('console types', 'console'),
   typeStep('example types', 'examples/typescript', '--noEmit'),
   ['reference pages', join(root, 'scripts', 'reference.mjs'), '--check'],
+  ['size of the manual', join(root, 'scripts', 'manual-size.mjs')],
   ['project rules', join(root, 'scripts', 'tidy.mjs')],
 ]
 

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { apiPages } from './lib/api-reference.mjs'
 import { chartSettings } from './lib/chart-settings.mjs'
 import { commandSections } from './lib/cli-reference.mjs'
+import { GENERATED_NOTE } from './lib/manual-rules.mjs'
 import { root } from './lib/paths.mjs'
 import { privateProtocolPage } from './lib/private-protocol.mjs'
 import { resourcesSchema } from './lib/resources-schema.mjs'
@@ -30,8 +31,6 @@ const { stages } = await load('broker/pipeline.js')
 const { createProgram } = await load('cli/program.js')
 const { clusterCommand } = await load('cli/cluster/command.js')
 
-const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
-
 /** @param {number} low @param {number} high */
 const range = (low, high) => (low === high ? String(low) : `${low} to ${high}`)
 
@@ -41,7 +40,7 @@ function apisPage() {
     .map((it) => `| ${it.key} | ${it.name} | ${range(it.versionMin, it.versionMax)} | ${it.listeners.join(', ')} |`)
   return `# APIs and versions
 
-${generatedNote}
+${GENERATED_NOTE}
 
 Odradek serves these APIs, in the versions that Apache Kafka 4.4.0 accepts. Clients discover them through ApiVersions. Other APIs are not advertised,
 and a request for one closes the connection.
@@ -74,7 +73,7 @@ function authorizationPage() {
   })
   return `# Rights that each API needs
 
-${generatedNote}
+${GENERATED_NOTE}
 
 With an [authorizer](../operations/security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
 missing right gives the resource's error, such as \`TOPIC_AUTHORIZATION_FAILED\`. The controller checks forwarded requests against the client's
@@ -120,7 +119,7 @@ function withoutEffect(table) {
 function configurationPage() {
   return `# Configuration
 
-${generatedNote}
+${GENERATED_NOTE}
 
 Keys, types and valid values are Kafka's, except for the keys that start with \`odradek.\`. A few
 [defaults differ](compatibility.md#defaults).
@@ -168,7 +167,7 @@ function cliPage() {
   const parts = commandSections(createProgram(join(dist, 'cli', 'main.js')), clusterCommand)
   return `# Command line
 
-${generatedNote}
+${GENERATED_NOTE}
 
 In a source checkout, run \`odradek\` as \`node dist/app/main.js\` after \`npm run build\`. \`npm start -- …\` runs \`odradek dev …\`.
 
@@ -201,7 +200,7 @@ function logEventsPage() {
   })
   return `# Log events
 
-${generatedNote}
+${GENERATED_NOTE}
 
 Every log line has an event id: in parentheses at the end of a text line, or in the \`event\` field of a JSON line. Ids are stable across releases,
 so base alerts on them. The wording of messages can change.
@@ -216,7 +215,7 @@ function metricsPage() {
   })
   return `# Metrics
 
-${generatedNote}
+${GENERATED_NOTE}
 
 A node with \`odradek.http.listener\` serves these families at \`/metrics\`, in Prometheus's text format. Names that start with \`kafka_\` follow the
 JMX exporter's rules, as Strimzi configures them, or kafka_exporter. The exceptions are \`kafka_log_dir_*\` and \`kafka_consumergroup_lag_seconds\`, which
@@ -270,7 +269,7 @@ const files = {
   'deploy/helm/odradek/files/settings.yaml': () => chartSettings(load),
   'deploy/resources.schema.json': () => resourcesSchema(load),
   'docs/internals/architecture.md': architecturePage,
-  'docs/internals/private-protocol.md': () => privateProtocolPage(join(root, 'src'), load, generatedNote),
+  'docs/internals/private-protocol.md': () => privateProtocolPage(join(root, 'src'), load, GENERATED_NOTE),
   'docs/reference/apis.md': apisPage,
   'docs/reference/authorization.md': authorizationPage,
   'docs/reference/configuration.md': configurationPage,
@@ -298,7 +297,7 @@ for (const [name, generate] of Object.entries(files)) {
 }
 // The declarations must include a regenerated src/testing/types.ts.
 if (builds) prepare()
-for (const { path, isCurrent, generate } of apiPages(dist, generatedNote)) {
+for (const { path, isCurrent, generate } of apiPages(dist, GENERATED_NOTE)) {
   if (!isCurrent()) await onStale(path, generate)
 }
 process.exit(check && stale > 0 ? 1 : 0)

@@ -7,6 +7,7 @@ import { forbiddenClientImports } from './lib/client-layer.mjs'
 import { boundaryProblems } from './lib/core-boundary.mjs'
 import { importCycles } from './lib/import-cycles.mjs'
 import { missingPlatforms } from './lib/lock-file.mjs'
+import { brokenMentions, linksForContributors } from './lib/manual-rules.mjs'
 import { linksOf, proseOf } from './lib/markdown-links.mjs'
 import { messageMatches } from './lib/message-matches.mjs'
 import { root } from './lib/paths.mjs'
@@ -294,11 +295,14 @@ const { files: packagedPaths } = JSON.parse(readFileSync(join(root, 'package.jso
 const isPackaged = (file) => ['package.json', ...packagedPaths].some((path) => `${file}${sep}`.startsWith(join(root, path, sep)))
 
 // Broken links and paths in Markdown files. The package has the manual but no sources, so the manual names a source by its path.
-const documents = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.md'], { cwd: root, encoding: 'utf8' })
-  .split('\n')
-  .filter((name) => name !== '' && existsSync(join(root, name)))
-for (const name of documents) {
+const filesOf = (...patterns) =>
+  execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', ...patterns], { cwd: root, encoding: 'utf8' })
+    .split('\n')
+    .filter((name) => name !== '' && existsSync(join(root, name)))
+for (const name of filesOf('*.md')) {
   const file = join(root, name)
+  for (const { href, line } of linksForContributors(root, name))
+    report(file, line, `link to ${href}, which is for contributors: state the fact on a page for users`)
   for (const { href, line, target, exists } of linksOf(file)) {
     if (!exists) report(file, line, `link to ${href}, which does not exist`)
     else if (isPackaged(file) && !isPackaged(target))
@@ -307,6 +311,12 @@ for (const name of documents) {
   for (const [, path] of proseOf(file).matchAll(/`((?:src|test|scripts|bench)\/[\w/.-]+\.(?:ts|mjs|md))`/g)) {
     if (name.startsWith('docs/') && !existsSync(join(root, path))) report(file, 0, `${path} does not exist`)
   }
+}
+
+// Errors, help texts, alert rules and comments name pages too. test/ is left out, because its fixtures invent pages.
+for (const name of filesOf('src', 'console', 'deploy', 'examples', 'bench', 'scripts', 'site', ':!*.md')) {
+  for (const { mention, line } of brokenMentions(root, readFileSync(join(root, name), 'utf8')))
+    report(join(root, name), line, `${mention} does not exist`)
 }
 
 // `npm ci` fails on every platform if the lock file lacks the packages of one.
