@@ -37,7 +37,7 @@ function cachedPackages() {
 }
 
 /** The dist directory of a release, with its modules and bundles. It uses the packages of this checkout's lock file. @param {string} commit */
-function releasedDist(commit) {
+export function releasedDist(commit) {
   const directory = buildCached(`odradek-${commit}`, [lockFile], (out) => {
     const archive = join(out, 'sources.tar')
     runOrThrow('git', ['archive', '-o', archive, commit, 'src', 'scripts', 'package.json', 'tsconfig.json'], { cwd: root })
