@@ -69,6 +69,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   const { transactions, shareState, shareRetention } = parts
   const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
   const pastRetention = new RecordsPastRetention(ports)
+  // No getters: V8 stores a literal that has one as a hash table, and every request reads these fields.
   const shared = {
     clock: ports.clock,
     log: ports.log,
@@ -90,9 +91,6 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     fetchIdleMaxWaitMs: view.config.fetchIdleMaxWaitMs,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
-    get image() {
-      return view.image
-    },
     onDiskError: parts.onDiskError,
   }
   const shareDeps = { clock: ports.clock, wakeQueue, view, hosted, shares: parts.shares, clientState }

@@ -1,5 +1,5 @@
 /** Kafka's error names and codes (org.apache.kafka.common.protocol.Errors of 4.4.0). Never add a code that Kafka lacks. */
-export const ErrorCode = {
+const codes = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
   OFFSET_OUT_OF_RANGE: 1,
@@ -139,6 +139,9 @@ export const ErrorCode = {
   STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED: 135,
   CONTROLLER_ID_NOT_REGISTERED: 136,
 } as const
+
+/** V8 stores a literal of this size as a hash table, but its copy as an ordinary object, whose fields need no search. */
+export const ErrorCode = { ...codes } as const
 
 export type ErrorName = keyof typeof ErrorCode
 /** An error code on the wire; NONE is 0. */

@@ -44,7 +44,7 @@ export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
   readonly replica: PartitionReplicaOptions
   /** A getter for the current image, which a snapshot may replace. */
-  readonly image: ClusterImage
+  readonly view: { readonly image: ClusterImage }
   readonly settings: TopicSettingsCache
   readonly directories: readonly LogDirectory[]
   /** Some entries of `log.dirs` failed to open, so their directory ids are unknown. */
@@ -108,12 +108,12 @@ export class HostedPartitions {
   }
 
   byName(topic: string, partition: number): HostedPartition | undefined {
-    const found = this.options.image.topics.byName(topic)
+    const found = this.image.topics.byName(topic)
     return found === undefined ? undefined : this.get(found.id, partition)
   }
 
   peekByName(topic: string, partition: number): HostedPartition | undefined {
-    const found = this.options.image.topics.byName(topic)
+    const found = this.image.topics.byName(topic)
     return found === undefined ? undefined : this.peek(found.id, partition)
   }
 
@@ -123,7 +123,7 @@ export class HostedPartitions {
   }
 
   get image(): ClusterImage {
-    return this.options.image
+    return this.options.view.image
   }
 
   get count(): number {
@@ -176,9 +176,9 @@ export class HostedPartitions {
     }
     this.tryRemoving('logs that are not assigned to this broker', () => this.removeLeftovers())
     this.assignmentQueue.clear()
-    for (const { topic, state } of partitionsOf(this.options.image)) this.onPartitionChanged(topic, state)
+    for (const { topic, state } of partitionsOf(this.image)) this.onPartitionChanged(topic, state)
     this.assignmentQueue.start()
-    for (const name of this.options.image.topics.names()) this.applyMirrorState(name)
+    for (const name of this.image.topics.names()) this.applyMirrorState(name)
     this.onBrokersChanged()
   }
 
@@ -194,7 +194,7 @@ export class HostedPartitions {
   }
 
   private reconcileAll(): void {
-    for (const { topic, state } of partitionsOf(this.options.image)) this.onPartition(topic, state)
+    for (const { topic, state } of partitionsOf(this.image)) this.onPartition(topic, state)
   }
 
   private applyConfigs(changes: ClusterChanges): void {
@@ -210,13 +210,13 @@ export class HostedPartitions {
 
   reconfigure(name: string): void {
     this.options.settings.invalidate(name)
-    const topic = this.options.image.topics.byName(name)
+    const topic = this.image.topics.byName(name)
     for (const partition of (topic === undefined ? undefined : this.byTopic.get(topic.id))?.values() ?? []) this.configure(partition)
   }
 
   /** A mirror state can change without a change of the partitions. */
   private applyMirrorState(name: string): void {
-    const { image } = this.options
+    const { image } = this
     const topic = image.topics.byName(name)
     if (topic === undefined) return
     const mirror = mirrorOf(image, name)
@@ -227,7 +227,7 @@ export class HostedPartitions {
 
   private configure(partition: HostedPartition): void {
     // A deleted topic has lost its settings, and the defaults would switch tiering off in a log that may be restored.
-    if (this.options.image.topics.byId(partition.topicId) === undefined) return
+    if (this.image.topics.byId(partition.topicId) === undefined) return
     const settings = this.options.settings.of(partition.topic)
     if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
     partition.configure(settings.log, settings.topic.minInsyncReplicas)
@@ -333,7 +333,8 @@ export class HostedPartitions {
 
   /** Only an unclean election can choose a leader that lacks uploaded records. */
   private mustAwaitBucket(hosted: HostedPartition, state: PartitionImage): boolean {
-    const { brokerId, settings, image } = this.options
+    const { image } = this
+    const { brokerId, settings } = this.options
     if (state.leaderRecoveryState !== RECOVERING || state.leader !== brokerId) return false
     if (hosted.isLeader && hosted.replica.leaderEpoch === state.leaderEpoch) return false
     const { remoteStorageEnable, remoteRecoveryEnable } = settings.of(hosted.topic).topic
@@ -375,14 +376,14 @@ export class HostedPartitions {
   /** Opens the replicas that could not be opened while a directory was full. */
   openMissing(): void {
     if (!this.started) return
-    for (const { topic, state } of partitionsOf(this.options.image)) {
+    for (const { topic, state } of partitionsOf(this.image)) {
       if (this.peek(topic.id, state.partition) === undefined) this.onPartition(topic, state)
     }
   }
 
   /** Sets the replica's files aside and reopens it with an empty log. */
   private replaceLog(hosted: HostedPartition, state: PartitionImage): void {
-    const topic = this.options.image.topics.byId(hosted.topicId)
+    const topic = this.image.topics.byId(hosted.topicId)
     this.options.moves.onRemoved(hosted)
     hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
@@ -477,7 +478,7 @@ export class HostedPartitions {
   }
 
   private assignedState(topicId: Uuid, partition: number): PartitionImage | undefined {
-    const state = this.options.image.partition(topicId, partition)
+    const state = this.options.view.image.partition(topicId, partition)
     return state?.replicas.includes(this.options.brokerId) === true ? state : undefined
   }
 

@@ -105,9 +105,7 @@ export class ReplicaManager {
         replicaLagTimeMaxMs: config.replicaLagTimeMaxMs,
         isrRetryBackoffMs,
       },
-      get image() {
-        return view.image
-      },
+      view,
       settings,
       directories,
       isCordoned,

@@ -44,7 +44,7 @@ import { tiersOf } from '../../replicas/features/replica-features.ts'
 export interface FetchDeps {
   readonly clock: Clock
   readonly wakeQueue: WakeQueue
-  readonly image: ClusterImage
+  readonly view: { readonly image: ClusterImage }
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
   readonly settings: TopicSettingsCache
@@ -156,11 +156,11 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const configuredMax = isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes
     this.bytesMax = Math.min(request.maxBytes, configuredMax, this.throttle?.fetchBytesMax ?? Infinity)
     this.minBytes = Math.min(request.minBytes, this.bytesMax)
-    this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, {
+    this.hints = new LeaderHints(() => deps.view.image, context.connection.listenerName, {
       leaders: context.apiVersion >= firstVersionWithLeaders,
       endpoints: context.apiVersion >= firstVersionWithEndpoints,
     })
-    if (isFollower(this.fetcher) && deps.image.brokers.byId(replicaId) !== undefined) {
+    if (isFollower(this.fetcher) && deps.view.image.brokers.byId(replicaId) !== undefined) {
       // Exempt followers from the request memory budget, because replication is what frees it.
       context.connection.exemptFromBudget()
       deps.contacts.onFollowerFetch(replicaId, context.connection)
@@ -400,10 +400,12 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
     if (hosted === undefined) return found(requested, this.notHosted(requested))
     if (!this.admitted) this.highWatermarksOnArrival?.set(requested, hosted.replica.highWatermark)
-    const refused = admitFetch(this.deps.image, hosted, requested, this.fetcher, this.hints, !this.admitted)
+    const refused = admitFetch(this.deps.view.image, hosted, requested, this.fetcher, this.hints, !this.admitted)
     if (refused !== null) return this.refuse(hosted, requested, refused)
     const preferred =
-      this.location === null ? NO_NODE : preferredReadReplica(this.deps.image.brokers, hosted.replica, this.location, requested.fetchOffset)
+      this.location === null
+        ? NO_NODE
+        : preferredReadReplica(this.deps.view.image.brokers, hosted.replica, this.location, requested.fetchOffset)
     if (preferred !== NO_NODE)
       return found(requested, { ...fetched(hosted, requested, this.fetcher, null), preferredReadReplica: preferred })
     const end = readableEnd(hosted, this.fetcher)
@@ -551,7 +553,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private notHosted(partition: SessionPartition): FetchedPartition {
     if (partition.topic === '' && this.apiVersion >= firstVersionWithTopicIds)
       return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_ID)
-    const state = this.deps.image.partition(partition.topicId, partition.partition)
+    const state = this.deps.view.image.partition(partition.topicId, partition.partition)
     if (state === undefined) return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     return { ...withoutRecords(partition.partition, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader: this.hints.note(state) }
   }

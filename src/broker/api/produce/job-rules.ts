@@ -21,7 +21,7 @@ import { rulesForJobCopies, timerBatchBytesMax } from '../../replicas/produce-ru
 interface JobRulesDeps {
   readonly clock: Clock
   readonly log: Log
-  readonly image: ClusterImage
+  readonly view: { readonly image: ClusterImage }
   readonly clusterClock: Pick<ClusterClock, 'latest'>
 }
 
@@ -43,7 +43,8 @@ export class JobRules {
 
   /** Gives timer records the cluster's time. Lifts the limits for a broker's copies of jobs, and checks the records of other senders. */
   apply(ofTopic: ProduceRules, target: TopicPartition, sender: Sender): ProduceRules {
-    const { image, clusterClock } = this.deps
+    const { view, clusterClock } = this.deps
+    const { image } = view
     const { topic } = target
     const { context } = sender
     const timedQueue = queueOfTimerTopic(image, topic)

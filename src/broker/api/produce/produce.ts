@@ -39,8 +39,7 @@ export interface ProduceDeps {
   readonly clock: Clock
   readonly clusterClock: Pick<ClusterClock, 'latest'>
   readonly log: Log
-  readonly image: ClusterImage
-  readonly view: { readonly site: Site; readonly config: { readonly transactionMaxTimeoutMs: Millis } }
+  readonly view: { readonly image: ClusterImage; readonly site: Site; readonly config: { readonly transactionMaxTimeoutMs: Millis } }
   readonly deletedTopics: DeletedTopics
   readonly hosted: HostedPartitions
   readonly settings: TopicSettingsCache
@@ -157,9 +156,9 @@ function recordBytesOf({ topicData }: BorrowedRequest): number {
   return bytes
 }
 
-function partitionsOf({ image, hosted }: ProduceDeps, { topicData }: BorrowedRequest): HostedPartition[] {
+function partitionsOf({ view, hosted }: ProduceDeps, { topicData }: BorrowedRequest): HostedPartition[] {
   return topicData.flatMap((topic) => {
-    const name = nameOf(topic, image)
+    const name = nameOf(topic, view.image)
     return topic.partitionData.flatMap(({ index }) => hosted.byName(name, index) ?? [])
   })
 }
@@ -220,13 +219,13 @@ class ProduceOperation implements BatchSource {
     this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
     this.slices = new TimeSlices(deps.clock, appendSliceMs)
     const hasHints = context.apiVersion >= firstVersionWithHints
-    this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, { leaders: hasHints, endpoints: hasHints })
+    this.hints = new LeaderHints(() => deps.view.image, context.connection.listenerName, { leaders: hasHints, endpoints: hasHints })
   }
 
   /** Appends batches without yielding. Returns false if the budget or the time ran out; `appendInSlices` then does the rest. */
   appendWithin(budget: WorkBudget): boolean {
     for (const topic of this.request.topicData) {
-      const name = nameOf(topic, this.deps.image)
+      const name = nameOf(topic, this.deps.view.image)
       const results = this.begin(topic)
       for (const data of topic.partitionData) {
         const isFirst = results.length === 0 && this.topics.length === 1
@@ -247,7 +246,8 @@ class ProduceOperation implements BatchSource {
    * `own` is the request with records that stay valid across yields.
    */
   async appendInSlices(own: RequestOf<'produce'>): Promise<void> {
-    const { image, longAppends } = this.deps
+    const { view, longAppends } = this.deps
+    const { image } = view
     const budget = new WorkBudget(longAppends.pieceBytes)
     // The end of a loan evicts the log tail, so a request of ordinary size that only had to yield is cached as usual.
     const isLent = own.acks === acksAll && recordBytesOf(own) >= longAppends.fromBytes
@@ -489,7 +489,7 @@ class ProduceOperation implements BatchSource {
   }
 
   private notHosted(name: string, index: number): PartitionResult {
-    const state = this.deps.image.topics.byName(name)?.partitions[index]
+    const state = this.deps.view.image.topics.byName(name)?.partitions[index]
     if (state === undefined) return refused(index, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
     return { ...refused(index, ErrorCode.NOT_LEADER_OR_FOLLOWER, null), currentLeader: this.hints.note(state) }
   }

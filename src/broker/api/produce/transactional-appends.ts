@@ -39,8 +39,7 @@ export type AppendCheck = () => TransactionRefusal | null
 interface Deps {
   readonly clock: Clock
   readonly verifier: PartitionVerifier
-  readonly image: ClusterImage
-  readonly view: { readonly config: { readonly transactionMaxTimeoutMs: Millis } }
+  readonly view: { readonly image: ClusterImage; readonly config: { readonly transactionMaxTimeoutMs: Millis } }
 }
 
 const firstVersionWithAbortable = 11
@@ -132,9 +131,9 @@ export class TransactionalAppends {
    * the strict rule. It orders batches that went to different leaders, and fails a transaction whose first batches an unclean election has lost.
    */
   private mayLackOpenTransactions({ lastSkip, topicId, partition }: HostedPartition): boolean {
-    const { clock, image, view } = this.deps
+    const { clock, view } = this.deps
     if (lastSkip === null || clock.mono() - lastSkip.at > view.config.transactionMaxTimeoutMs) return false
-    return !hasUncleanChangeSince(image, topicId, partition, lastSkip.leaderEpoch - 1)
+    return !hasUncleanChangeSince(view.image, topicId, partition, lastSkip.leaderEpoch - 1)
   }
 }
 
