@@ -27,6 +27,9 @@ const cachedEntries = {
   'testing/cluster-thread.js': [],
 }
 
+/** Node defines these globals with getters, which optimized code must call at each use. */
+const localGlobals = "const {Buffer}=require('node:buffer'),{performance}=require('node:perf_hooks');"
+
 /** Writes one script in the form that src/node/bundle/bundle-loader.ts expects, and a module that runs it. */
 function bundleForCodeCache(build, entry, exports) {
   const name = basename(entry, '.js')
@@ -45,7 +48,10 @@ function bundleForCodeCache(build, entry, exports) {
     .replaceAll(/\bimport\((?=\s*")/g, 'importPackage(')
     // esbuild does not escape regular expressions, and a single wide character would double the memory of the source.
     .replaceAll(/[\u0080-\uffff]/g, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, '0')}`)
-  writeFileSync(join(dist, 'app', `${name}-bundle.js`), `(function (module, require, importPackage, moduleUrl) {'use strict';${code}})\n`)
+  writeFileSync(
+    join(dist, 'app', `${name}-bundle.js`),
+    `(function (module, require, importPackage, moduleUrl) {'use strict';${localGlobals}${code}})\n`,
+  )
   writeFileSync(
     join(dist, 'app', `${name}.js`),
     `import { runBundle } from './bundle-loader.js'\nexport const { ${exports.join(', ')} } = runBundle(import.meta.url, './${name}-bundle.js')\n`,
