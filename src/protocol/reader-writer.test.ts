@@ -154,3 +154,28 @@ test('a measured value follows its length, whatever its size and wherever the ch
     }
   }
 })
+
+test('strings that share a cache slot, or differ in one byte, are each read and written as they are', () => {
+  const prng = new Prng(1)
+  const letters = ['a', 'b', '\u0000', '\u007f', '\u0080', 'é', '€', '\ufffd']
+  for (let round = 0; round < 5_000; round += 1) {
+    const choices = letters.slice(0, 2 + prng.below(letters.length - 1))
+    const padding = 'x'.repeat(prng.pick([0, 0, 44]))
+    const text = padding + Array.from({ length: prng.below(6) }, () => prng.pick(choices)).join('')
+    const bytes = written((it) => it.string(text, true))
+    assert.deepEqual(bytes, Buffer.concat([Buffer.from([Buffer.byteLength(text) + 1]), Buffer.from(text)]))
+    assert.equal(new Reader(bytes).string(true), text)
+  }
+  assert.equal(new Reader(Buffer.from([0xe9])).text(1), '\ufffd')
+})
+
+test('ids that share a cache slot are each written as they are, and an invalid one is always refused', () => {
+  const prng = new Prng(2)
+  const ending = prng.uuid().slice(-6)
+  const ids = ['AAAAAAAAAAAAAAAAAAAAAA', ...Array.from({ length: 4 }, () => prng.uuid().slice(0, -6) + ending)]
+  for (let round = 0; round < 200; round += 1) {
+    const id = prng.pick(ids)
+    assert.equal(written((it) => it.uuid(id)).toString('base64url'), id)
+    assert.throws(() => written((it) => it.uuid(id.slice(4))), /is not the text of a UUID/)
+  }
+})

@@ -1,6 +1,7 @@
 import { exactInt64At, type Int64 } from '../base/int64.ts'
 import { int32At, int64At } from '../base/big-endian.ts'
 import type { Uuid } from '../base/units.ts'
+import { textAt } from './short-text.ts'
 import { uuidAt } from './uuid-text.ts'
 import { stringBytesMax } from './writer.ts'
 
@@ -153,8 +154,7 @@ export class Reader {
   }
 
   text(length: number): string {
-    const from = this.take(length)
-    return this.bytes.toString('utf8', from, from + length)
+    return textAt(this.bytes, this.take(length), length)
   }
 
   /** Reads an array length; null for -1. Each element needs at least one byte. */

@@ -1,8 +1,10 @@
 import { asBuffers, isBuffer, type Piece } from '../base/file-range.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
-import { assert, AssertionError } from '../base/assert.ts'
+import { assert } from '../base/assert.ts'
 import { putInt32, putInt64 } from '../base/big-endian.ts'
+import { isShortAscii, putAscii } from './short-text.ts'
+import { putUuid } from './uuid-text.ts'
 
 /**
  * The value cannot be encoded, either in this version or in Kafka's types at all. Senders must check beforehand. If a client can cause it,
@@ -132,8 +134,7 @@ export class Writer {
 
   uuid(value: Uuid): void {
     const from = this.reserve(16)
-    const written = this.chunk.write(value, from, 16, 'base64url')
-    if (written !== 16) throw new AssertionError(`'${value}' is not the text of a UUID`)
+    putUuid(this.chunk, from, value)
   }
 
   unsignedVarint(value: number): void {
@@ -175,14 +176,15 @@ export class Writer {
   }
 
   string(value: string | null, flexible: boolean): void {
-    const length = value === null ? -1 : Buffer.byteLength(value)
+    if (value === null) return flexible ? this.unsignedVarint(0) : this.int16(-1)
+    const isAscii = isShortAscii(value)
+    const length = isAscii ? value.length : Buffer.byteLength(value)
     if (length > stringBytesMax) throw new EncodingError(`a string of ${length} bytes; at most ${stringBytesMax} can be sent`)
     if (flexible) this.unsignedVarint(length + 1)
     else this.int16(length)
-    if (value !== null && length > 0) {
-      const from = this.reserve(length)
-      this.chunk.write(value, from, length, 'utf8')
-    }
+    const from = this.reserve(length)
+    if (isAscii) putAscii(this.chunk, from, value)
+    else this.chunk.write(value, from, length, 'utf8')
   }
 
   byteString(value: Buffer | readonly Piece[] | null, flexible: boolean): void {
