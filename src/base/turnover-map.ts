@@ -28,6 +28,11 @@ export class TurnoverMap<Key, Value> {
     return this.map.get(key)
   }
 
+  /** The value of the oldest entry. It costs less than an iteration. */
+  firstValue(): Value | undefined {
+    return this.map.values().next().value
+  }
+
   set(key: Key, value: Value): void {
     if (this.removals > removalsMin + this.map.size && this.iterations === 0) {
       this.map = new Map(this.map)

@@ -8,7 +8,7 @@ import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/f
 import type { FetchedPartition } from './fetched-partition.ts'
 import { initialSessionEpoch, nextSessionEpoch, noSessionId } from './session-epochs.ts'
 
-type SessionPart = Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'>
+type SessionPart = Required<Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'>>
 type TopicDraft = FetchRequestDraft['topics'][number]
 type ForgottenTopic = NonNullable<FetchRequestDraft['forgottenTopicsData']>[number]
 
@@ -147,7 +147,9 @@ export class ClientFetchSession {
       const { compaction } = partition
       addTo(topics, partition.topicId, compaction === undefined ? position : { ...position, ...compactionStateField.write(compaction) })
     }
-    return [...topics].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))
+    const drafts: TopicDraft[] = []
+    for (const [topicId, ofTopic] of topics) drafts.push({ topicId, partitions: ofTopic })
+    return drafts
   }
 
   private forgottenTopics(): ForgottenTopic[] {

@@ -25,6 +25,7 @@ export class DeferredWatermarks<Partition> {
   /** Removes and returns the partitions that have waited since `time` or earlier. */
   takeUntil(time: Millis): readonly Partition[] {
     const due: Partition[] = []
+    if ((this.since.firstValue() ?? Infinity) > time) return due
     for (const [partition, since] of this.since) {
       if (since > time) break
       this.since.delete(partition)

@@ -6,6 +6,7 @@ import { type CompactionState, compactionStateField } from '../../protocol/compa
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponseDraft } from '../../protocol/messages/fetch.ts'
 import { DeferredWatermarks } from './deferred-watermarks.ts'
+import { DirtyList, type DirtyState } from './dirty-list.ts'
 import { finalSessionEpoch, initialSessionEpoch, nextSessionEpoch, noSessionId } from './session-epochs.ts'
 
 export interface FetchSessionsOptions {
@@ -132,22 +133,20 @@ export class FetchContext {
    */
   respond(results: readonly PartitionResult[], now: Millis, offsetsOf?: OffsetsOf): FetchResponseBody {
     if (this.errorCode !== ErrorCode.NONE) return emptyResponse(this.errorCode, noSessionId)
-    const included = this.kind === 'incremental' ? results.filter(({ partition, data }) => partition.mustInclude(data)) : [...results]
+    const included = results.filter(({ partition, data }) => this.kind !== 'incremental' || partition.mustInclude(data))
     this.markRead(results)
     for (const { partition, data } of included) partition.markSent(data)
-    if (offsetsOf !== undefined) included.push(...this.overdue(now, offsetsOf))
+    if (offsetsOf !== undefined) this.addOverdue(included, now, offsetsOf)
     return { errorCode: ErrorCode.NONE, sessionId: this.end(now), responses: byTopic(included, this.session.usesTopicIds) }
   }
 
-  private overdue(now: Millis, offsetsOf: OffsetsOf): readonly PartitionResult[] {
-    const results: PartitionResult[] = []
+  private addOverdue(results: PartitionResult[], now: Millis, offsetsOf: OffsetsOf): void {
     for (const partition of this.session.takeOverdue(now)) {
       const data = offsetsOf(partition)
       if (data === null) continue
       partition.markSent(data)
       results.push({ partition, data })
     }
-    return results
   }
 
   /** Builds an empty response for a throttled client, and leaves the session unchanged. The caller adds the throttle time. */
@@ -426,6 +425,9 @@ export class SessionPartition {
   partitionMaxBytes = 0
   /** The follower's compaction state, if it sent one. */
   compaction: CompactionState | null = null
+  dirtyState: DirtyState = 'clean'
+  /** Meaningful only within `putBack`. */
+  isUnread = false
   private readonly session: FetchSession
   private sentHighWatermark: Offset = -1
   private sentLogStartOffset: Offset = -1
@@ -520,7 +522,7 @@ class FetchSession {
   private readonly topics = new Map<string, Map<number, SessionPartition>>()
   private count = 0
   /** In the order in which they will be read. */
-  private dirty = new Set<SessionPartition>()
+  private readonly dirty = new DirtyList<SessionPartition>()
   /** Partitions whose position on the leader came from another request. They become dirty with the next request, which acknowledges them. */
   private readonly overwritten = new Set<SessionPartition>()
   /** Used only for followers. */
@@ -539,7 +541,7 @@ class FetchSession {
   }
 
   get isDirty(): boolean {
-    return this.dirty.size > 0
+    return !this.dirty.isEmpty
   }
 
   used(now: Millis): void {
@@ -580,30 +582,23 @@ class FetchSession {
 
   /** Takes the dirty partitions; `putBack` returns those that stay dirty. Resolves their topic names and ids again. */
   takeDirty(names: TopicNames, interest: FetchInterest): readonly SessionPartition[] {
-    if (this.dirty.size === 0) return []
-    const taken = [...this.dirty]
-    // A new Set is cheaper than `clear()`; see TurnoverMap.
-    this.dirty = new Set()
+    const taken = this.dirty.take()
     for (const partition of taken) this.resolve(partition, names, interest)
     return taken
   }
 
   /**
-   * Rebuilds the dirty set in this order: partitions that were not read or did not fit into the response, partitions touched meanwhile, and
+   * Rebuilds the dirty list in this order: partitions that were not read or did not fit into the response, partitions touched meanwhile, and
    * partitions that returned data or an error and may have more. The remaining ones are clean.
    */
   putBack(taken: readonly SessionPartition[], results: readonly PartitionResult[]): void {
     if (taken.length === 0) return
-    const read = new Set(results.filter(({ isLeftOut }) => isLeftOut !== true).map(({ partition }) => partition))
-    const unread = taken.filter((partition) => !read.has(partition) && this.holds(partition))
-    const more = results
-      .filter(({ partition, data }) => this.holds(partition) && partition.mustInclude(data))
-      .map(({ partition }) => partition)
-    this.dirty = new Set([...unread, ...this.dirty, ...more])
-  }
-
-  private holds(partition: SessionPartition): boolean {
-    return this.topics.get(this.keyOf(partition))?.get(partition.partition) === partition
+    const touched = this.dirty.take()
+    for (const partition of taken) partition.isUnread = true
+    for (const { partition, isLeftOut } of results) if (isLeftOut !== true) partition.isUnread = false
+    for (const partition of taken) if (partition.isUnread) this.dirty.add(partition)
+    for (const partition of touched) this.dirty.add(partition)
+    for (const { partition, data } of results) if (partition.mustInclude(data)) this.dirty.add(partition)
   }
 
   private keyOf(topic: { readonly topic: string; readonly topicId: Uuid }): string {
@@ -649,7 +644,7 @@ class FetchSession {
     if (ofTopic.size === 0) this.topics.delete(key)
     this.count -= 1
     assert(this.count >= 0, 'a session lost more partitions than it had')
-    this.dirty.delete(gone)
+    this.dirty.exclude(gone)
     this.deferred.forget(gone)
     interest.remove(gone)
   }

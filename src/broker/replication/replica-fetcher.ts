@@ -204,8 +204,9 @@ export class ReplicaFetcher {
     const { idleWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
     const idles = mayIdle && this.isIdle && !this.isLeaderKafka && this.session.changeCount === 0
     const maxWaitMs = idles ? idleWaitMs : this.options.maxWaitMs
-    const part = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
-    return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
+    const { sessionId, sessionEpoch, topics, forgottenTopicsData } = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
+    const replicaState = { replicaId, replicaEpoch: brokerEpoch }
+    return { replicaState, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, sessionId, sessionEpoch, topics, forgottenTopicsData }
   }
 
   /** The records in the returned actions are views of the response's buffer, and are valid only as long as it is. */
