@@ -2,9 +2,12 @@
 export class Heap<T> {
   private readonly items: T[] = []
   private readonly order: (a: T, b: T) => number
+  private readonly onPlaced: ((item: T, position: number) => void) | undefined
 
-  constructor(order: (a: T, b: T) => number) {
+  /** `onPlaced` reports each new position of an item, for `removeAt`. */
+  constructor(order: (a: T, b: T) => number, onPlaced?: (item: T, position: number) => void) {
     this.order = order
+    this.onPlaced = onPlaced
   }
 
   get size(): number {
@@ -16,31 +19,46 @@ export class Heap<T> {
   }
 
   push(item: T): void {
-    const items = this.items
-    let at = items.length
-    items.push(item)
-    while (at > 0) {
-      const up = (at - 1) >> 1
-      const parent = items[up] as T
-      if (this.order(item, parent) >= 0) break
-      items[at] = parent
-      at = up
-    }
-    items[at] = item
+    this.items.push(item)
+    this.place(item, this.rise(item, this.items.length - 1))
   }
 
   pop(): T | undefined {
-    const items = this.items
-    const least = items[0]
-    const last = items.pop()
-    if (last !== undefined && items.length > 0) this.sink(last)
+    const least = this.items[0]
+    this.removeAt(0)
     return least
   }
 
-  private sink(item: T): void {
+  removeAt(position: number): void {
+    const last = this.items.pop()
+    if (last === undefined || position === this.items.length) return
+    const higher = this.rise(last, position)
+    this.place(last, higher < position ? higher : this.sink(last, position))
+  }
+
+  private place(item: T, position: number): void {
+    this.items[position] = item
+    this.onPlaced?.(item, position)
+  }
+
+  /** Moves the free position up until the item may take it, and returns that position. */
+  private rise(item: T, from: number): number {
+    let at = from
+    while (at > 0) {
+      const up = (at - 1) >> 1
+      const parent = this.items[up] as T
+      if (this.order(item, parent) >= 0) break
+      this.place(parent, at)
+      at = up
+    }
+    return at
+  }
+
+  /** Like `rise`, downwards. */
+  private sink(item: T, from: number): number {
     const items = this.items
     const half = items.length >> 1
-    let at = 0
+    let at = from
     while (at < half) {
       let down = 2 * at + 1
       let child = items[down] as T
@@ -50,9 +68,9 @@ export class Heap<T> {
         child = right
       }
       if (this.order(child, item) >= 0) break
-      items[at] = child
+      this.place(child, at)
       at = down
     }
-    items[at] = item
+    return at
   }
 }

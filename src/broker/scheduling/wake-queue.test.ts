@@ -111,3 +111,15 @@ test('no sleeper wakes after stop', async () => {
   await clock.advance(50)
   assert.deepEqual(sleeper.woken, [])
 })
+
+test('cancelled sleepers do not wake the thread one by one', async () => {
+  const { clock, queue } = setUp()
+  const after = test.mock.method(clock, 'after')
+  for (let at = 500; at < 600; at += 1) {
+    const sleeper = new Planned(at)
+    queue.schedule(sleeper)
+    queue.cancel(sleeper)
+  }
+  await clock.advance(1_000)
+  assert.equal(after.mock.callCount(), 1)
+})

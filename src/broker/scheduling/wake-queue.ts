@@ -15,8 +15,9 @@ const rewakePauseMs: Millis = 1
 interface Entry {
   readonly at: Millis
   readonly order: number
-  /** Null if the entry was cancelled or superseded by an earlier one, so that a stale entry does not keep its sleeper in memory. */
-  sleeper: Sleeper | null
+  readonly sleeper: Sleeper
+  /** In the heap. */
+  position: number
 }
 
 /**
@@ -25,7 +26,10 @@ interface Entry {
  */
 export class WakeQueue {
   private readonly clock: Clock
-  private readonly heap = new Heap<Entry>((a, b) => a.at - b.at || a.order - b.order)
+  private readonly heap = new Heap<Entry>(
+    (a, b) => a.at - b.at || a.order - b.order,
+    (entry, position) => (entry.position = position),
+  )
   private readonly entries = new TurnoverMap<Sleeper, Entry>()
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
@@ -50,9 +54,9 @@ export class WakeQueue {
     if (at === NEVER) return
     const before = this.entries.get(sleeper)
     if (before !== undefined && at >= before.at) return
-    if (before !== undefined) before.sleeper = null
+    if (before !== undefined) this.heap.removeAt(before.position)
     this.order += 1
-    const entry: Entry = { at, order: this.order, sleeper }
+    const entry: Entry = { at, order: this.order, sleeper, position: 0 }
     this.entries.set(sleeper, entry)
     this.heap.push(entry)
     this.arm()
@@ -62,7 +66,7 @@ export class WakeQueue {
   cancel(sleeper: Sleeper): void {
     const entry = this.entries.get(sleeper)
     if (entry === undefined) return
-    entry.sleeper = null
+    this.heap.removeAt(entry.position)
     this.entries.delete(sleeper)
   }
 
@@ -86,14 +90,12 @@ export class WakeQueue {
     const now = this.clock.mono()
     for (let due = this.heap.peek(); due !== undefined && due.at <= now; due = this.heap.peek()) {
       this.heap.pop()
-      this.fire(due, now)
+      this.fire(due.sleeper, now)
     }
     this.arm()
   }
 
-  private fire(entry: Entry, now: Millis): void {
-    const { sleeper } = entry
-    if (sleeper === null) return
+  private fire(sleeper: Sleeper, now: Millis): void {
     this.entries.delete(sleeper)
     if (sleeper.wakeAt() <= now) sleeper.wake(now)
     this.addEntry(sleeper, Math.max(sleeper.wakeAt(), now + rewakePauseMs))
