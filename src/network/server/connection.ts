@@ -408,9 +408,9 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private setReading(): void {
-    const now = this.host.now()
     if (this.mayTake() || this.mayReadAhead()) {
       if (this.pausedAt === null) return
+      const now = this.host.now()
       // Time during which reading was paused does not count against the peer.
       this.incompleteSince += now - this.pausedAt
       this.pausedAt = null
@@ -422,7 +422,7 @@ export class ServerConnection implements ConnectionContext {
       // When memory is exhausted, other connections wait for the oldest partial request. That must not be a muted one.
       if (this.mute !== null) this.host.memory.hasIncomplete(this, false)
       if (this.pausedAt !== null) return
-      this.pausedAt = now
+      this.pausedAt = this.host.now()
       this.connection.pause()
     }
   }
@@ -505,7 +505,7 @@ export class ServerConnection implements ConnectionContext {
   private moveCompleted(): void {
     for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {
       this.slots.shift()
-      this.outgoing.push(...slot.response)
+      for (const piece of slot.response) this.outgoing.push(piece)
       if (slot.responseBytes > 0) this.outgoingSlots.push(slot)
       else this.countRequest(slot, slot.respondedAt, slot.respondedAt)
     }

@@ -1,7 +1,10 @@
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
-import { monoNow, nextTick, queueMicrotask, setImmediate, wallNow } from './real-timers.ts'
+import { monoNow, nextTick, setImmediate, wallNow } from './real-timers.ts'
 import { Timers } from './timers.ts'
+
+/** Its `then` queues a microtask for a fraction of the cost of `queueMicrotask`, which creates an AsyncResource. */
+const resolved = Promise.resolve()
 
 /**
  * The operating system's clock, and the iterations of the event loop.
@@ -58,6 +61,6 @@ export class SystemClock implements Clock {
 
   afterMicrotasks(run: () => void): void {
     // A tick that a microtask schedules runs after all microtasks.
-    queueMicrotask(() => nextTick(run))
+    void resolved.then(() => nextTick(run))
   }
 }

@@ -16,7 +16,7 @@ for (const when of ['before', 'after']) {
     real.clearTimeout(real.setTimeout(() => fired.push('cleared'), 1))
     const distant = real.setTimeout(() => fired.push('distant'), 3_600_000).unref()
     t.mock.timers.tick(7_200_000)
-    for (const defer of [real.setImmediate, real.nextTick, real.queueMicrotask]) await new Promise<void>((resolve) => defer(resolve))
+    for (const defer of [real.setImmediate, real.nextTick]) await new Promise<void>((resolve) => defer(resolve))
     await new Promise<void>((resolve) => {
       const interval = real.setInterval(() => {
         if (fired.push('interval') < 2) return

@@ -135,10 +135,6 @@ export const setImmediate: Defer = isReal(timers.setImmediate, 'setImmediate')
 
 export const nextTick: Defer = isReal(Reflect.get(process, 'nextTick'), 'nextTick') ? process.nextTick.bind(process) : setImmediate
 
-export const queueMicrotask: Defer = isReal(globalThis.queueMicrotask, 'queueMicrotask')
-  ? globalThis.queueMicrotask
-  : (run) => void Promise.resolve().then(run)
-
 /** Fake timers replace the global `performance`, but not the module's. */
 const performanceNow = performance.now.bind(performance)
 

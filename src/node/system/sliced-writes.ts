@@ -205,6 +205,6 @@ export function writeTogether(socket: Socket, pieces: readonly Buffer[], onSent?
       if (error === null || error === undefined) onSent()
     })
   if (last > 0) socket.cork()
-  for (const [at, piece] of pieces.entries()) socket.write(piece, at === last ? done : undefined)
+  for (let at = 0; at <= last; at += 1) socket.write(pieces[at] as Buffer, at === last ? done : undefined)
   if (last > 0) socket.uncork()
 }

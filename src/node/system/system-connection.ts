@@ -43,7 +43,8 @@ export class SystemConnection extends SocketConnection {
 }
 
 /** Concatenates runs of small buffers, which is cheaper than passing each through the stream. */
-function withSmallJoined(buffers: readonly Piece[]): Piece[] {
+function withSmallJoined(buffers: readonly Piece[]): readonly Piece[] {
+  if (buffers.length === 1) return buffers
   const pieces: Piece[] = []
   for (let at = 0; at < buffers.length;) {
     let bytes = 0
@@ -52,8 +53,7 @@ function withSmallJoined(buffers: readonly Piece[]): Piece[] {
       bytes += next.length
       end += 1
     }
-    if (end - at > 1) pieces.push(Buffer.concat(buffers.slice(at, end).filter(isBuffer), bytes))
-    else pieces.push(...buffers.slice(at, at + 1))
+    pieces.push(end - at > 1 ? Buffer.concat(buffers.slice(at, end) as Buffer[], bytes) : (buffers[at] as Piece))
     at = Math.max(end, at + 1)
   }
   return pieces
