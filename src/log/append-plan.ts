@@ -34,7 +34,8 @@ export interface LeaderAppend {
 export function planLeaderAppend(append: LeaderAppend, producers: ProducerState): AppendPlan | Duplicate | Refused {
   const { records, config, origin } = append
   const batches: BatchHeader[] = []
-  const changed = new Map<number, ProducerEntry>()
+  /** The entries after the earlier batches of this append. */
+  let changed: Map<number, ProducerEntry> | null = null
   let offset = append.logEndOffset
   let recordCount = 0
   for (let at = 0; at < records.length;) {
@@ -48,12 +49,17 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
       )
     }
     const data = producerAppendOf(header, header.isControl ? records.subarray(at, at + header.sizeBytes) : null, offset)
-    const verdict = data === null ? null : checkProducer(data, producers, changed, append)
-    if (verdict !== null) return verdict
+    at += header.sizeBytes
+    if (data !== null) {
+      const before: ProducerEntry | undefined = changed?.get(data.producerId) ?? producers.entry(data.producerId)
+      const verdict = checkProducer(data, before, producers, append)
+      if (verdict !== null) return verdict
+      const after = at < records.length ? nextEntry(before, data) : undefined
+      if (after !== undefined) (changed ??= new Map()).set(data.producerId, after)
+    }
     batches.push(header)
     offset += header.lastOffsetDelta + 1
     recordCount += header.recordCount
-    at += header.sizeBytes
   }
   if (batches.length === 0) return refused(ErrorCode.INVALID_RECORD, 'the records contain no batch')
   if (records.length > config.segmentBytes) {
@@ -67,11 +73,10 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
 
 function checkProducer(
   append: ProducerAppend,
+  before: ProducerEntry | undefined,
   producers: ProducerState,
-  changed: Map<number, ProducerEntry>,
   { config, origin }: LeaderAppend,
 ): Duplicate | Refused | null {
-  const before = changed.get(append.producerId) ?? producers.entry(append.producerId)
   const verdict = producers.check(append, before, origin)
   if (verdict.kind === 'refuse') return refused(verdict.error, verdict.message)
   if (verdict.kind === 'duplicate') {
@@ -79,8 +84,6 @@ function checkProducer(
     const logAppendTime = config.timestampType === 'LogAppendTime'
     return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, logAppendTime: logAppendTime ? Number(timestamp) : -1 }
   }
-  const after = nextEntry(before, append)
-  if (after !== undefined) changed.set(append.producerId, after)
   return null
 }
 

@@ -13,7 +13,7 @@ import type { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
 import { lookupOffset } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
 import { maySendInPlace, retainForSend } from './tail-memory.ts'
-import type { TailRange } from './tail.ts'
+import type { CachedAppend, TailRange } from './tail.ts'
 import type { RangeBounds } from './verified-ranges.ts'
 
 /** Extra bytes to read, because the sparse index points to a position before the requested batch. */
@@ -258,9 +258,10 @@ function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: 
   let sizeBytes = 0
   let startOffset = bounds.offset
   let endOffset = bounds.offset
-  for (const location of appends) {
+  for (const cached of appends) {
+    const { location } = cached
     const append = location.records
-    const selection = selectBatches(viewBytes(append), bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
+    const selection = selectCached(cached, bounds, sizeBytes)
     if (selection.to > selection.from) {
       if (sizeBytes === 0) startOffset = selection.baseOffset
       endOffset = selection.endOffset
@@ -275,6 +276,16 @@ function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: 
   }
   if (toCopy.length > 0) records.push(joined(files, toCopy, bounds))
   return { kind: 'read', records, sizeBytes, startOffset, endOffset }
+}
+
+/** An append that lies within the bounds is selected without reading its headers, which were checked when it was appended. */
+function selectCached({ baseOffset, lastOffset, location }: CachedAppend, bounds: ReadBounds, takenBytes: number): Selection {
+  const bytes = viewBytes(location.records)
+  const bytesMax = bounds.maxBytes - takenBytes
+  if (baseOffset < bounds.offset || lastOffset >= bounds.untilOffset || bytes.length > bytesMax)
+    return selectBatches(bytes, bounds, bytesMax, bounds.minOneMessage && takenBytes === 0, 0)
+  const endOffset = lastOffset + 1
+  return { from: 0, to: bytes.length, baseOffset, endOffset, at: bytes.length, ended: 'bytes', needs: batchHeaderBytes, next: endOffset }
 }
 
 function joined(files: OpenFiles, pieces: readonly BorrowedBytes[], bounds: ReadBounds): Buffer {

@@ -55,7 +55,7 @@ test('a tail returns the appended bytes and their size despite appends and evict
     for (const [at, other] of tails.entries()) {
       const from = other.startOffset
       if (from === Infinity) continue
-      const found = other.take(from, Infinity).appends
+      const found = other.take(from, Infinity).appends.map((it) => it.location)
       const expected = sizes[at]?.slice(from) ?? []
       assert.deepEqual(
         found.map((it) => it.records.length),
@@ -95,7 +95,7 @@ test('a slice is not overwritten until it is sent, and its memory is then reused
   const unsent: { readonly places: readonly TailLocation[]; readonly offset: number }[] = []
   for (let offset = 0; offset < 2_000; offset++) {
     tail.push(offset, offset, Buffer.alloc(1 + random.below(20_000), offset & 0xff))
-    const { appends } = tail.take(offset, 1)
+    const appends = tail.take(offset, 1).appends.map((it) => it.location)
     for (const it of appends) retainForSend(it, it.records)
     unsent.push({ places: appends, offset })
     if (random.below(50) === 0) tail.clear()
@@ -116,7 +116,7 @@ test('a lent large frame is reused once the tail has released it and all its sli
   tail.lend(0, 0, frame.subarray(100))
   largeFrames.release(frame)
   assert.equal(isUsedAgain(), false)
-  const { appends } = tail.take(0, 1)
+  const appends = tail.take(0, 1).appends.map((it) => it.location)
   for (const it of appends) retainForSend(it, it.records)
   for (const it of appends) retainForSend(it, it.records)
   tail.dropBelow(1)

@@ -4,10 +4,15 @@ import { type TailLocation, type Sender, TailMemory } from './tail-memory.ts'
 /** The approximate overhead of one entry. It bounds the number of tiny batches. */
 const entryOverheadBytes = 256
 
-/** One cached append. The entries of all logs form a linked list in append order. */
-export interface TailEntry {
+/** The batches of one append, which have no offset gaps. */
+export interface CachedAppend {
+  readonly baseOffset: Offset
   readonly lastOffset: Offset
   readonly location: TailLocation
+}
+
+/** The entries of all logs form a linked list in append order. */
+export interface TailEntry extends CachedAppend {
   /** The total size of the earlier appends to this tail. */
   readonly bytesBefore: number
   readonly owner: Tail
@@ -64,7 +69,7 @@ function entryBytes({ location }: TailEntry): number {
 
 /** Consecutive appends, of which the first holds or follows the requested offset. */
 export interface TailRange {
-  readonly appends: readonly TailLocation[]
+  readonly appends: readonly CachedAppend[]
   /**
    * True for a single lent append, which is not overwritten until it is sent (`retainForSend`). Other appends are valid only until the next
    * append to any log.
@@ -115,6 +120,7 @@ export class Tail {
   private add(baseOffset: Offset, lastOffset: Offset, location: TailLocation): void {
     if (this.entries.length === 0) this.from = baseOffset
     const entry: TailEntry = {
+      baseOffset,
       lastOffset,
       location,
       bytesBefore: this.totalBytes,
@@ -155,14 +161,15 @@ export class Tail {
 
   /** Returns at least one append, and about `bytesMax` bytes, starting with the one that holds or follows `offset`. */
   take(offset: Offset, bytesMax: number): TailRange {
-    const taken: TailLocation[] = []
+    const taken: CachedAppend[] = []
     let bytes = 0
     for (let i = this.indexOf(offset); i < this.entries.length && (taken.length === 0 || bytes < bytesMax); i++) {
-      const location = this.entries[i]?.location
-      if (location === undefined) break
-      if (location.block === null && taken.length === 0) return { appends: [location], isLent: true }
+      const entry = this.entries[i]
+      if (entry === undefined) break
+      const { location } = entry
+      if (location.block === null && taken.length === 0) return { appends: [entry], isLent: true }
       if (location.block === null) break
-      taken.push(location)
+      taken.push(entry)
       bytes += location.records.length
     }
     return { appends: taken, isLent: false }

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { int32At, int64At, putInt64 } from '../../base/big-endian.ts'
+import { int16At, int32At, int64At, putInt64 } from '../../base/big-endian.ts'
 import { exactInt64At, type Int64 } from '../../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import { MalformedError } from '../reader.ts'
@@ -99,7 +99,7 @@ export function addToSequence(sequence: number, by: number): number {
 /** The declared size of the batch at `at`, or null if its length field is incomplete. @throws MalformedError if it is less than a header */
 export function batchSizeAt(bytes: Buffer, at: number): number | null {
   if (bytes.length - at < recordsLogOverhead) return null
-  const sizeBytes = recordsLogOverhead + bytes.readInt32BE(at + lengthAtByte)
+  const sizeBytes = recordsLogOverhead + int32At(bytes, at + lengthAtByte)
   if (sizeBytes < batchHeaderBytes)
     throw new MalformedError(`the batch at position ${at} declares ${sizeBytes} bytes, less than its header`)
   return sizeBytes
@@ -138,7 +138,7 @@ export function readBatchHeader(bytes: Buffer, at: number): BatchHeader {
 
 function headerOf(bytes: Buffer, at: number, sizeBytes: number): BatchHeader {
   const baseOffset = baseOffsetAt(bytes, at)
-  const attributes = bytes.readInt16BE(at + attributesAtByte)
+  const attributes = int16At(bytes, at + attributesAtByte)
   const lastOffsetDelta = int32At(bytes, at + lastOffsetDeltaAtByte)
   const baseSequence = int32At(bytes, at + baseSequenceAtByte)
   const exactBaseTimestamp = exactInt64At(bytes, at + baseTimestampAtByte)
@@ -157,7 +157,7 @@ function headerOf(bytes: Buffer, at: number, sizeBytes: number): BatchHeader {
     exactBaseTimestamp,
     exactMaxTimestamp,
     producerId: int64At(bytes, at + producerIdAtByte),
-    producerEpoch: bytes.readInt16BE(at + producerEpochAtByte),
+    producerEpoch: int16At(bytes, at + producerEpochAtByte),
     baseSequence,
     lastSequence: baseSequence < 0 ? -1 : addToSequence(baseSequence, lastOffsetDelta),
     recordCount: int32At(bytes, at + recordCountAtByte),
