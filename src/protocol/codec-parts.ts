@@ -36,11 +36,12 @@ export function readTags(reader: Reader, count: number, message: object, take: T
  */
 export function writeUnknownTags(writer: Writer, unknown: readonly UnknownTag[], at: number, tag: number): number {
   let next = at
-  for (let entry = unknown[next]; entry !== undefined && entry.tag < tag; entry = unknown[next]) {
+  for (; next < unknown.length; next += 1) {
+    const entry = unknown[next] as UnknownTag
+    if (entry.tag >= tag) break
     writer.unsignedVarint(entry.tag)
     writer.unsignedVarint(entry.bytes.length)
     writer.raw(entry.bytes)
-    next += 1
   }
   return next
 }

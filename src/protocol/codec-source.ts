@@ -98,7 +98,9 @@ class Source {
       this.define(take, 'reader, message, tag', [`switch (tag) { ${cases.join('; ')} }`, 'return false'])
     }
     this.define(write, 'writer, message', [
-      ...absent.map((it) => `checkOmittable(${it.access}, ${it.fallback}, ${text(it.path)}, ${this.version})`),
+      ...absent.map(
+        (it) => `if (${it.access} !== undefined) checkOmittable(${it.access}, ${it.fallback}, ${text(it.path)}, ${this.version})`,
+      ),
       ...plain.map((it) => it.write(`(${it.access} === undefined ? ${it.fallback} : ${it.access})`)),
       ...(flexible ? tagsOf(tagged) : []),
     ])
@@ -152,8 +154,10 @@ class Source {
       `const count = ${nullable ? `reader.count(${flexible})` : `notNull(reader.count(${flexible}), ${text(path)})`}`,
       'if (count === null) return null',
       `reader.spend(count, ${cost})`,
-      'const items = []',
-      `for (let left = count; left > 0; left -= 1) items.push(${element.read})`,
+      // A first `push` would allocate 17 elements, and most lists have one.
+      `if (count === 0) return []`,
+      `const items = [${element.read}]`,
+      `for (let left = count - 1; left > 0; left -= 1) items.push(${element.read})`,
       'return items',
     ])
     this.define(write, 'writer, given', [
@@ -206,7 +210,7 @@ function tagsOf(tagged: readonly FieldPlan[]): readonly string[] {
   })
   return [
     'const unknown = message.unknownTags ?? noUnknownTags',
-    ...tagged.map((it, at) => `const ${present[at]} = !isOmitted(${it.access}, ${it.fallback})`),
+    ...tagged.map((it, at) => `const ${present[at]} = ${it.access} !== undefined && !isOmitted(${it.access}, ${it.fallback})`),
     `const count = ${[...present, 'unknown.length'].join(' + ')}`,
     'writer.unsignedVarint(count)',
     'if (count === 0) return',

@@ -1,4 +1,5 @@
 import { asBuffers, isBuffer, type Piece } from '../base/file-range.ts'
+import { int16At, putInt32 } from '../base/big-endian.ts'
 import { type Borrowed, type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import type { Api } from './apis.ts'
 import { clientApis } from './client-apis.ts'
@@ -33,9 +34,9 @@ export interface IncomingRequest {
  */
 export function readRequestHeader(frame: Buffer, apiOf: (key: number) => Api | undefined): IncomingRequest {
   if (frame.length < 8) throw new MalformedError(`a request of ${frame.length} bytes is too short for a header`)
-  const api = apiOf(frame.readInt16BE(0))
+  const api = apiOf(int16At(frame, 0))
   const body = new Reader(frame)
-  const version = api === undefined ? 1 : requestHeaderVersion(api, frame.readInt16BE(2))
+  const version = api === undefined ? 1 : requestHeaderVersion(api, int16At(frame, 2))
   const header = codec(requestHeader, version).read(body)
   return { header, body }
 }
@@ -84,7 +85,7 @@ export function writeRequest<S extends Schema>(
 function finishFrame(writer: Writer): Piece[] {
   const size = writer.size - frameSizeBytes
   const parts = writer.finishPieces()
-  if (parts[0] !== undefined && isBuffer(parts[0])) parts[0].writeInt32BE(size, 0)
+  if (parts[0] !== undefined && isBuffer(parts[0])) putInt32(parts[0], 0, size)
   return parts
 }
 

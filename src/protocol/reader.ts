@@ -1,5 +1,5 @@
 import { exactInt64At, type Int64 } from '../base/int64.ts'
-import { int32At, int64At } from '../base/big-endian.ts'
+import { int16At, int32At, int64At } from '../base/big-endian.ts'
 import type { Uuid } from '../base/units.ts'
 import { textAt } from './short-text.ts'
 import { uuidAt } from './uuid-text.ts'
@@ -75,12 +75,11 @@ export class Reader {
   }
 
   int16(): number {
-    return (this.uint16() << 16) >> 16
+    return int16At(this.bytes, this.take(2))
   }
 
   uint16(): number {
-    const from = this.take(2)
-    return ((this.bytes[from] as number) << 8) | (this.bytes[from + 1] as number)
+    return this.int16() & 0xffff
   }
 
   int32(): number {

@@ -188,12 +188,12 @@ export class Writer {
   }
 
   byteString(value: Buffer | readonly Piece[] | null, flexible: boolean): void {
-    const length = value === null ? -1 : Buffer.isBuffer(value) ? value.length : value.reduce((sum, part) => sum + part.length, 0)
-    if (flexible) this.unsignedVarint(length + 1)
-    else this.int32(length)
-    if (value === null) return
-    if (Buffer.isBuffer(value)) this.raw(value)
-    else for (const part of value) this.raw(part)
+    if (value === null) return this.count(-1, flexible)
+    const parts = Buffer.isBuffer(value) ? [value] : value
+    let length = 0
+    for (const part of parts) length += part.length
+    this.count(length, flexible)
+    for (const part of parts) this.raw(part)
   }
 
   count(count: number, flexible: boolean): void {
