@@ -14,8 +14,7 @@ import { isMeasured, readResults, resume, backgroundCpuMax, withMeasured, writeR
 import * as schedule from './schedule.mjs'
 import { hasTls, isBuild, Subject } from './subject.mjs'
 import { compilerCoresMax, repeatUntilSteady } from './warm-up.mjs'
-import { fill, million } from './workload-helpers.mjs'
-import { mixedLoad, warmUp, workloads } from './workloads.mjs'
+import { mixedLoad, prepareJob, warmUp, workloads } from './workloads.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
 /** @typedef {import('./subject.mjs').Measurable} Measurable */
@@ -228,7 +227,7 @@ class Run {
     try {
       const subject = await this.subjectFor(step)
       if (it.warmsUp && !hasOwnCluster(step) && !this.sharedWarmUps.has(subject)) await this.warmUpCluster(subject)
-      const job = await schedule.withinLimit(fillSeconds, () => this.prepareJob(subject, it))
+      const job = await schedule.withinLimit(fillSeconds, () => prepareJob(subject, this.javaPeer(), it, this.given.scale))
       const runWindow = () => this.runWindow(step, job, 'window')
       const rule = { unit: it.unit, roundCount: step.rounds.length, secondsMax: this.secondsFor(schedule.stepLimit) }
       const steady = it.warmsUp ? await repeatUntilSteady(runWindow, rule) : undefined
@@ -245,17 +244,6 @@ class Run {
       await this.discard(system, error)
       this.record(step, { round, seconds: nowSeconds() - since, strangers: 0, value: null, why: messageOf(error), details: {} })
     }
-  }
-
-  /** @param {Measurable} subject @param {Case} it @returns {Promise<Job>} */
-  async prepareJob(subject, { settings, topicSettings, unit, leadInSeconds, seconds }) {
-    const { scale } = this.given
-    const times = { warmUpSeconds: scale * leadInSeconds, seconds: scale * seconds }
-    const job = { subject, peer: this.javaPeer(), settings, unit, ...times, scale: Math.min(1, scale) }
-    if (settings.megabytes === undefined) return job
-    const filledTopic = await subject.topic(settings.partitions, undefined, topicSettings)
-    await fill(filledTopic, job, settings.megabytes * million * job.scale)
-    return { ...job, filledTopic }
   }
 
   /** @param {Step} step @param {Omit<Measured, 'name' | 'system'>} result */

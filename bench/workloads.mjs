@@ -144,3 +144,13 @@ export function mixedLoad(subject, peer, seconds) {
     for (const { weight, run } of loads) await run((seconds * weight) / total)
   })
 }
+
+/** The job of a case's windows. Fills the topic that they share, if the case has one. @param {import('./cases.mjs').Case} it @returns {Promise<Job>} */
+export async function prepareJob(subject, peer, { settings, topicSettings, unit, leadInSeconds, seconds }, scale = 1) {
+  const times = { warmUpSeconds: scale * leadInSeconds, seconds: scale * seconds }
+  const job = { subject, peer, settings, unit, ...times, scale: Math.min(1, scale) }
+  if (settings.megabytes === undefined) return job
+  const filledTopic = await subject.topic(settings.partitions, undefined, topicSettings)
+  await fill(filledTopic, job, settings.megabytes * million * job.scale)
+  return { ...job, filledTopic }
+}
