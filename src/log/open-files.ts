@@ -1,8 +1,9 @@
 import type { Disk, File } from '../base/ports.ts'
-import { TurnoverMap } from '../base/turnover-map.ts'
+import { LinkedList, type ListNode } from '../base/linked-list.ts'
 import { Slots } from '../base/concurrency/slots.ts'
 
 interface OpenFile {
+  readonly path: string
   readonly file: File
   pins: number
   /** The file was used since the last call of `closeIdle`. */
@@ -26,8 +27,9 @@ export class OpenFiles {
   private readonly flushesPerDirectory: number
   private readonly disk: Disk
   private readonly openFilesMax: () => number
-  /** Least recently used first: a Map iterates in insertion order. */
-  private readonly open = new TurnoverMap<string, OpenFile>()
+  private readonly open = new Map<string, ListNode<OpenFile>>()
+  /** Least recently used first. */
+  private readonly byUse = new LinkedList<OpenFile>()
 
   constructor(disk: Disk, openFilesMax: number | (() => number), logDirCount = 1) {
     this.disk = disk
@@ -67,16 +69,17 @@ export class OpenFiles {
       return await work(entry.file)
     } finally {
       entry.pins -= 1
-      if (entry.pins === 0 && this.open.get(path) !== entry) entry.file.close()
+      if (entry.pins === 0 && this.open.get(path)?.value !== entry) entry.file.close()
     }
   }
 
   /** Closes the file if it is open. Call this before the file is renamed, removed or replaced. */
   forget(path: string): void {
-    const entry = this.open.get(path)
-    if (entry === undefined) return
+    const node = this.open.get(path)
+    if (node === undefined) return
     this.open.delete(path)
-    if (entry.pins === 0) entry.file.close()
+    this.byUse.remove(node)
+    if (node.value.pins === 0) node.value.file.close()
   }
 
   closeAll(): void {
@@ -88,7 +91,7 @@ export class OpenFiles {
    * segments. The `kept` paths stay open.
    */
   closeIdle(kept: ReadonlySet<string>): void {
-    for (const [path, entry] of this.open) {
+    for (const [path, { value: entry }] of this.open) {
       if (!entry.isUsed && entry.pins === 0 && !kept.has(path)) this.forget(path)
       entry.isUsed = false
     }
@@ -97,15 +100,14 @@ export class OpenFiles {
   private touch(path: string, create: boolean): OpenFile {
     const known = this.open.get(path)
     if (known !== undefined) {
-      this.open.delete(path)
-      this.open.set(path, known)
-      known.isUsed = true
-      return known
+      this.byUse.moveToEnd(known)
+      known.value.isUsed = true
+      return known.value
     }
     const max = this.openFilesMax()
     while (this.open.size >= max && this.closeOne());
-    const entry = { file: this.disk.open(path, { create }), pins: 0, isUsed: true }
-    this.open.set(path, entry)
+    const entry = { path, file: this.disk.open(path, { create }), pins: 0, isUsed: true }
+    this.open.set(path, this.byUse.add(entry))
     return entry
   }
 
@@ -113,7 +115,7 @@ export class OpenFiles {
   private release(): boolean {
     const unused: string[] = []
     let left = this.open.size - heldMax
-    for (const [path, { pins }] of this.open) {
+    for (const { path, pins } of this.byUse.values()) {
       if (left <= 0 || unused.length === releasedFiles) break
       left -= 1
       if (pins === 0) unused.push(path)
@@ -124,7 +126,7 @@ export class OpenFiles {
 
   /** Returns false if all files are pinned. */
   private closeOne(): boolean {
-    for (const [path, { pins }] of this.open) {
+    for (const { path, pins } of this.byUse.values()) {
       if (pins > 0) continue
       this.forget(path)
       return true

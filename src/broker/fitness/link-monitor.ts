@@ -1,3 +1,4 @@
+import { LinkedList } from '../../base/linked-list.ts'
 import { addressOf } from '../../base/address.ts'
 import { type Ports, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
@@ -37,7 +38,7 @@ export class LinkMonitor implements BrokerLinks {
   private readonly links = new Map<NodeId, LinkState>()
   /** The brokers whose failure has been logged, and whose recovery has not. */
   private readonly logged = new Set<NodeId>()
-  private readonly pending = new Set<PendingRequest>()
+  private readonly pending = new LinkedList<PendingRequest>()
   private readonly probes = new Set<Peer>()
   private readonly listeners: ((broker: NodeId) => void)[] = []
   private loopDelays: readonly LoopDelay[] = []
@@ -72,15 +73,15 @@ export class LinkMonitor implements BrokerLinks {
     if (!this.isRunning || broker === this.view.config.nodeId) return response
     const link = this.linkTo(broker)
     const request = { link, overdueAt: this.ports.clock.mono() + waitMs + overdueMs }
-    this.pending.add(request)
+    const node = this.pending.add(request)
     this.wakeBy(request.overdueAt)
     response.then(
       () => {
-        this.pending.delete(request)
+        this.pending.remove(node)
         link.onResponse()
       },
       (error: unknown) => {
-        this.pending.delete(request)
+        this.pending.remove(node)
         if (error instanceof PeerError && error.code !== 'ESHUTDOWN') link.onFailure()
         this.wakeBy(link.nextProbeAt())
       },
@@ -123,7 +124,7 @@ export class LinkMonitor implements BrokerLinks {
   private wake(): void {
     const now = this.ports.clock.mono()
     this.timerAt = NEVER
-    for (const request of this.pending) {
+    for (const request of this.pending.values()) {
       if (request.overdueAt <= now) {
         request.link.onOverdue()
         request.overdueAt = now + overdueIntervalMs

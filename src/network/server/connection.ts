@@ -4,7 +4,7 @@ import type { LogEvent } from '../../base/log-events.ts'
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { Connection, Timer } from '../../base/ports.ts'
-import { TurnoverMap } from '../../base/turnover-map.ts'
+import { LinkedList } from '../../base/linked-list.ts'
 import type { Millis } from '../../base/units.ts'
 import { apis, type ListenerKind } from '../../protocol/apis.ts'
 import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
@@ -141,7 +141,7 @@ export class ServerConnection implements ConnectionContext {
   private lastReadAt: Millis = 0
   private lastPending = 0
   private endingSince: Millis = 0
-  private closers: TurnoverMap<() => void, true> | null = null
+  private closers: LinkedList<() => void> | null = null
   private readonly resumeReading = (): void => this.takeRequests()
 
   constructor(host: ConnectionHost, connection: Connection, id: number) {
@@ -242,9 +242,8 @@ export class ServerConnection implements ConnectionContext {
       run()
       return () => {}
     }
-    this.closers ??= new TurnoverMap()
-    this.closers.set(run, true)
-    return () => this.closers?.delete(run)
+    const node = (this.closers ??= new LinkedList()).add(run)
+    return () => this.closers?.remove(node)
   }
 
   onClientId(clientId: string): void {
@@ -633,7 +632,7 @@ export class ServerConnection implements ConnectionContext {
   private runClosers(): void {
     const closers = this.closers
     this.closers = null
-    if (closers !== null) for (const run of closers.keys()) run()
+    if (closers !== null) for (const run of closers.values()) run()
   }
 
   /** Enforces the connection's time limits. Called periodically. */
