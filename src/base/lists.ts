@@ -19,3 +19,10 @@ export function bisect(length: number, isBefore: (index: number) => boolean): nu
   }
   return low
 }
+
+/** Like `push`, for a list that usually has one item: V8 would allocate 17 elements for it. The caller must keep the result. */
+export function withLast<Item>(list: Item[], item: Item): Item[] {
+  if (list.length === 0) return [item]
+  list.push(item)
+  return list
+}

@@ -16,17 +16,18 @@ export interface Codec<S extends Schema> {
   readonly write: (writer: Writer, value: Draft<S>) => void
 }
 
-const cache = new WeakMap<Schema, Map<number, Codec<Schema>>>()
+/** By version. */
+const cache = new WeakMap<Schema, (Codec<Schema> | undefined)[]>()
 
 /** @throws RangeError if the schema lacks this version, which callers must check first */
 export function codec<S extends Schema>(schema: S, version: number): Codec<S> {
   let byVersion = cache.get(schema)
-  if (byVersion === undefined) cache.set(schema, (byVersion = new Map()))
-  let found = byVersion.get(version)
+  if (byVersion === undefined) cache.set(schema, (byVersion = []))
+  let found = byVersion[version]
   if (found === undefined) {
     if (!within(schema.validVersions, version)) throw new RangeError(`${schema.name} has no version ${version}`)
     found = compile(schema, version)
-    byVersion.set(version, found)
+    byVersion[version] = found
   }
   return found
 }

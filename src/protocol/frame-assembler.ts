@@ -1,4 +1,6 @@
+import { int32At } from '../base/big-endian.ts'
 import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
+import { withLast } from '../base/lists.ts'
 import { releaseFrameBlock, sharedBytesMax, takeForFrame } from './frame-memory.ts'
 import { frameSizeBytes } from './frames.ts'
 import { MalformedError } from './reader.ts'
@@ -58,7 +60,7 @@ export class FrameAssembler {
   }
 
   push(piece: BorrowedBytes): void {
-    if (piece.length > 0) this.pieces.push(viewBytes(piece))
+    if (piece.length > 0) this.pieces = withLast(this.pieces, viewBytes(piece))
   }
 
   /** Copies the unread bytes. Call it before the memory of the pushed pieces is reused. */
@@ -130,7 +132,7 @@ export class FrameAssembler {
 
   private takeSize(piece: Buffer): Buffer | null {
     if (this.receivedSizeBytes === 0 && piece.length - this.at >= frameSizeBytes) {
-      this.size = piece.readInt32BE(this.at)
+      this.size = int32At(piece, this.at)
       this.at += frameSizeBytes
     } else {
       const taken = piece.copy(this.sizeBytes, this.receivedSizeBytes, this.at)

@@ -3,6 +3,7 @@ import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 import { assert } from '../base/assert.ts'
 import { putInt32, putInt64 } from '../base/big-endian.ts'
+import { withLast } from '../base/lists.ts'
 import { isShortAscii, putAscii } from './short-text.ts'
 import { putUuid } from './uuid-text.ts'
 
@@ -28,7 +29,7 @@ export class Writer {
   private chunk: Buffer
   private at = 0
   private chunkStart = 0
-  private readonly parts: Piece[] = []
+  private parts: Piece[] = []
   private doneBytes = 0
 
   constructor(sizeHint = firstChunkBytes) {
@@ -58,7 +59,7 @@ export class Writer {
 
   private closeChunk(): void {
     if (this.at > this.chunkStart) {
-      this.parts.push(this.chunk.subarray(this.chunkStart, this.at))
+      this.parts = withLast(this.parts, this.chunk.subarray(this.chunkStart, this.at))
       this.doneBytes += this.at - this.chunkStart
       this.chunkStart = this.at
     }

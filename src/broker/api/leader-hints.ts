@@ -27,7 +27,8 @@ export class LeaderHints {
   private readonly imageNow: () => ClusterImage
   private readonly listenerName: string
   private readonly supported: SupportedHints
-  private readonly leaders = new Set<NodeId>()
+  /** Null in almost every response. */
+  private leaders: Set<NodeId> | null = null
 
   constructor(imageNow: () => ClusterImage, listenerName: string, supported: SupportedHints) {
     this.imageNow = imageNow
@@ -37,7 +38,7 @@ export class LeaderHints {
 
   note(partition: PartitionImage): LeaderHint {
     if (!this.supported.leaders) return NO_HINT
-    if (partition.leader >= 0) this.leaders.add(partition.leader)
+    if (partition.leader >= 0) (this.leaders ??= new Set()).add(partition.leader)
     return { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch }
   }
 
@@ -49,7 +50,7 @@ export class LeaderHints {
 
   /** The endpoints of the noted leaders on the request's listener. Leaders without that listener are omitted. */
   endpoints(): readonly NodeEndpoint[] {
-    if (!this.supported.endpoints) return []
+    if (!this.supported.endpoints || this.leaders === null) return []
     const found: NodeEndpoint[] = []
     for (const id of this.leaders) {
       const broker = this.imageNow().brokers.byId(id)

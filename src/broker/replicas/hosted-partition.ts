@@ -247,9 +247,9 @@ export class HostedPartition implements Sleeper {
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
 
-  step(input: PartitionInput): void {
+  step(input: PartitionInput, now = this.deps.clock.mono()): void {
     try {
-      const effects = this.replica.step(this.deps.clock.mono(), input)
+      const effects = this.replica.step(now, input)
       if (effects.length > 0) this.applyEffects(effects)
     } catch (error) {
       throw asFatal(`replication of ${this.name}`, error)
@@ -379,7 +379,7 @@ export class HostedPartition implements Sleeper {
   private stepAppended(): void {
     this.lastAppendAt = this.deps.clock.mono()
     this.groupCommit.update()
-    this.step({ type: 'appended', logEndOffset: this.log.logEndOffset, durableOffset: this.groupCommit.offset })
+    this.step({ type: 'appended', logEndOffset: this.log.logEndOffset, durableOffset: this.groupCommit.offset }, this.lastAppendAt)
   }
 
   private onAppended(): void {

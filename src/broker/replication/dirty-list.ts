@@ -1,3 +1,5 @@
+import { withLast } from '../../base/lists.ts'
+
 /** An `excluded` item has left its list for good. */
 export type DirtyState = 'clean' | 'dirty' | 'excluded'
 
@@ -18,7 +20,7 @@ export class DirtyList<Item extends { dirtyState: DirtyState }> {
     if (item.dirtyState !== 'clean') return
     item.dirtyState = 'dirty'
     this.count += 1
-    this.items.push(item)
+    this.items = withLast(this.items, item)
   }
 
   exclude(item: Item): void {

@@ -5,6 +5,7 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { Connection, Timer } from '../../base/ports.ts'
 import { LinkedList } from '../../base/linked-list.ts'
+import { withLast } from '../../base/lists.ts'
 import type { Millis } from '../../base/units.ts'
 import { apis, type ListenerKind } from '../../protocol/apis.ts'
 import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
@@ -504,8 +505,8 @@ export class ServerConnection implements ConnectionContext {
   private moveCompleted(): void {
     for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {
       this.slots.shift()
-      for (const piece of slot.response) this.outgoing.push(piece)
-      if (slot.responseBytes > 0) this.outgoingSlots.push(slot)
+      for (const piece of slot.response) this.outgoing = withLast(this.outgoing, piece)
+      if (slot.responseBytes > 0) this.outgoingSlots = withLast(this.outgoingSlots, slot)
       else this.countRequest(slot, slot.respondedAt, slot.respondedAt)
     }
     if (this.outgoing.length > 0 || this.state === 'draining') this.flushSoon()

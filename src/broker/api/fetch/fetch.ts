@@ -329,9 +329,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const budget = new ResponseBudget(this.bytesMax)
     const results: Found[] = []
     const isTooLittle = this.isTooLittle(candidates)
-    for (const [at, candidate] of candidates.entries()) {
+    for (const candidate of candidates) {
       const read = this.readOne(candidate, budget, isTooLittle)
-      if (read instanceof Promise) return this.collectRest(candidates.slice(at + 1), read, results, budget)
+      if (read instanceof Promise) return this.collectRest(candidates.slice(results.length + 1), read, results, budget)
       results.push(read)
     }
     this.admitted = true

@@ -252,11 +252,11 @@ export class FetchLoop {
     const slices = new TimeSlices(this.deps.ports.clock, appendSliceMs)
     let applied = 0
     for (const action of actions) {
-      if (applied > 0 && slices.isOver) break
+      if (applied > 0 && slices.isOver) return actions.slice(applied)
       this.apply(action)
       applied += 1
     }
-    return actions.slice(applied)
+    return []
   }
 
   /**
