@@ -9,6 +9,7 @@ import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { clientIdOf } from '../../protocol/senders.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { withLocalRoute } from '../channels/local-route.ts'
+import { SessionWatcher } from './session-watcher.ts'
 
 export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings' | 'clusterClock'>
 
@@ -21,11 +22,13 @@ interface RunOptions {
 /** Release 0.6.0 accepted any number. Such a record holds up its timer partition, instead of exhausting the heap. */
 const headersMax = 100_000
 const timeoutMs: Millis = 30_000
+const watchFailure = 'Watching the idle timer partitions failed and will be retried'
 
 /** The connections, the metadata and the fetches that all movers of one broker share. */
 export class MoverClient {
   private readonly context: MoverContext
   private readonly view: ClusterView
+  private readonly watcher: SessionWatcher
   private readonly fetcher: Fetcher
 
   constructor(context: MoverContext, advertised: Endpoint) {
@@ -40,7 +43,9 @@ export class MoverClient {
     const client = new AdminClient({ ...ports, network }, options)
     this.context = context
     this.view = new ClusterView(client)
-    this.fetcher = new Fetcher(client, [], { toEnd: false, readCommitted: true, partitionBytesMax, headersMax, view: this.view })
+    this.watcher = new SessionWatcher(this.view, (error) => ports.containedErrors.report('task', watchFailure, error))
+    const shared = { view: this.view, idleWatcher: this.watcher }
+    this.fetcher = new Fetcher(client, [], { toEnd: false, readCommitted: true, partitionBytesMax, headersMax, ...shared })
   }
 
   /** A broker of an earlier release redirects this client like an application. */
@@ -55,7 +60,9 @@ export class MoverClient {
     return runMover(view.client, queue, { ...options, view, host: { fetcher, isCurrent, topicAgeMs, now } })
   }
 
-  close(): void {
+  /** Never rejects. */
+  async close(): Promise<void> {
+    await this.watcher.close()
     this.view.client.close()
   }
 }

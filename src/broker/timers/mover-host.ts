@@ -65,7 +65,7 @@ export class MoverHost {
     this.task.stop()
     for (const { abort } of this.movers.values()) abort.abort()
     await Promise.all(Array.from(this.movers.values(), (it) => it.closed))
-    this.client?.close()
+    await this.client?.close()
   }
 
   collectMetrics(writer: MetricWriter): void {
@@ -99,7 +99,7 @@ export class MoverHost {
       this.client ??= new this.module.MoverClient(this.context, endpoint)
       for (const plan of plans.values()) if (!this.movers.has(plan.name)) this.startMover(this.client, plan)
     } else if (this.movers.size === 0) {
-      this.client?.close()
+      void this.client?.close()
       this.client = null
     }
     return this.topics.size > 0 ? checkIntervalMs : NEVER

@@ -72,6 +72,16 @@ export interface FetcherOptions {
   readonly connection?: string
   /** Called for each partition of a failed request that is repeated. */
   readonly onRetry?: (error: AdminError) => void
+  /** Suspends idle feeds. A suspended feed is in no request, so its `onEndOffset` is not called. */
+  readonly idleWatcher?: IdleWatcher
+}
+
+/** Waits for the records of idle feeds at a lower cost than a request that lists them all. */
+export interface IdleWatcher {
+  /** A fetch found the feed at the end of its partition. True promises a call of `resume` when another fetch could find something else. */
+  maybeWatch(feed: CheckedPosition, resume: () => void): boolean
+  /** The feed was closed. */
+  forget(feed: CheckedPosition): void
 }
 
 export interface ReadProgress {
@@ -245,6 +255,7 @@ function noStatesIfCorrupt(error: unknown): BatchStates {
  *
  * Feeds are decoded independently, and fetch one result ahead. A feed that becomes idle during its leader's long poll uses a second, short
  * request. Memory is bounded by `feedBytesMax`, the responses in flight, and the decompressed form of the batches that are being read.
+ * With an `idleWatcher`, a feed also goes from idle → suspended → idle. Its position does not change meanwhile.
  *
  * Asserted invariants: a cursor is in at most one request; decoding never continues past offsets that were not fetched; a feed's offsets
  * ascend unless a page reports a reset; a feed holds at most two results, and `feedBytes` covers them. A failure rejects the pages.
@@ -260,6 +271,8 @@ export class Fetcher {
   private slices: TimeSlices
   /** Unfinished cursors. One that received data moves to the back, so that a full response does not starve the others. */
   private readonly cursors: Set<Cursor>
+  /** The feeds that wait for the `idleWatcher`. They are not in `cursors`, so a request costs nothing for them. */
+  private readonly suspended = new Set<Cursor>()
   private readonly longPolls = new Set<NodeId>()
   private readonly shortPolls = new Set<NodeId>()
   private readonly completed: Promise<Fetched>[] = []
@@ -329,6 +342,8 @@ export class Fetcher {
     this.scheduleFeeds()
     const close = (): void => {
       this.cursors.delete(cursor)
+      this.suspended.delete(cursor)
+      this.options.idleWatcher?.forget(cursor)
       for (const result of cursor.results.splice(0)) this.feedBytes -= bytesOf(result)
       this.scheduleFeeds()
       cursor.onResult()
@@ -337,7 +352,7 @@ export class Fetcher {
   }
 
   private async *feedPages(cursor: Cursor): AsyncGenerator<FeedPage, void, undefined> {
-    while (this.cursors.has(cursor)) {
+    while (this.cursors.has(cursor) || this.suspended.has(cursor)) {
       if (cursor.results.length === 0) await new Promise<void>((resolve) => (cursor.onResult = resolve))
       else yield* this.firstResultPages(cursor)
     }
@@ -416,7 +431,7 @@ export class Fetcher {
       else cursor.onEndOffset?.(data.lastStableOffset, cursor.fetchEpoch)
       const hasNews = data.records !== null && this.readAhead(cursor, data.records)
       cursor.hasBacklog = data.lastStableOffset > Math.max(cursor.offset, cursor.aheadOffset) || bytesOf(result) >= feedRequestBytesMin
-      if (data.records === null || !hasNews) return
+      if (data.records === null || !hasNews) return this.maybeSuspend(cursor)
       // A slow partition must not keep the bytes of the others alive.
       if (isShared) result = { ...result, data: { ...data, records: Buffer.from(data.records) } }
       this.cursors.delete(cursor)
@@ -425,6 +440,21 @@ export class Fetcher {
     this.feedBytes += bytesOf(result)
     cursor.results.push(result)
     cursor.onResult()
+  }
+
+  /** A result that awaits decoding can still change the position. */
+  private maybeSuspend(cursor: Cursor): void {
+    const { idleWatcher } = this.options
+    if (idleWatcher === undefined || cursor.hasBacklog || cursor.results.length > 0) return
+    if (!idleWatcher.maybeWatch(cursor, () => this.resume(cursor))) return
+    this.cursors.delete(cursor)
+    this.suspended.add(cursor)
+  }
+
+  private resume(cursor: Cursor): void {
+    if (!this.suspended.delete(cursor)) return
+    this.cursors.add(cursor)
+    this.scheduleFeeds()
   }
 
   /** Finds the offset and the epoch for the next request. Returns whether the bytes need decoding. */
@@ -488,7 +518,7 @@ export class Fetcher {
     const bytesMax = options.firstOnly === true ? firstRecordBytesMax : (options.partitionBytesMax ?? usualBytes)
     const shareAmong = (count: number): number =>
       isFeed ? Math.min(bytesMax, Math.max(feedRequestBytesMin, Math.ceil(feedRoundBytes / count))) : bytesMax
-    const [idleBytes, backlogBytes] = [shareAmong(this.cursors.size), shareAmong(this.sharingCount())]
+    const [idleBytes, backlogBytes] = [shareAmong(this.feedCount), shareAmong(this.sharingCount())]
     if (leader < 0 || cursors.every((it) => it.failingMs > 0)) await client.sleep(retryBackoffMs)
     if (leader < 0) {
       // Unlike `invalidate`, this rejects if the brokers refuse the client.
@@ -538,12 +568,16 @@ export class Fetcher {
     }
   }
 
+  private get feedCount(): number {
+    return this.cursors.size + this.suspended.size
+  }
+
   /**
    * The number of feeds that divide `feedRoundBytes` when one with a backlog fetches. An idle feed asks for its share among all feeds, because
    * all may get records at once. So does every feed while memory is short, because more and more of them may become slow.
    */
   private sharingCount(): number {
-    if (this.feedBytes >= feedAheadBytesMax) return this.cursors.size
+    if (this.feedBytes >= feedAheadBytesMax) return this.feedCount
     let count = 0
     for (const cursor of this.cursors) if (cursor.hasBacklog) count += 1
     return count
