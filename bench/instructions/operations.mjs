@@ -125,9 +125,9 @@ export const operations = {
     brokers: 1,
     partitions: 6,
     client: 'consumer',
-    warmUp: 600_000,
-    window: 150_000,
-    prepare: (topic) => fill(topic, { records: 150, recordBytes: 100 }, 2500),
+    warmUp: 300_000,
+    window: 30_000,
+    prepare: (topic) => fill(topic, { records: 150, recordBytes: 100 }, 1500),
   },
-  job: { title: 'Plain job', brokers: 1, client: 'worker', warmUp: 100_000, window: 10_000 },
+  job: { title: 'Plain job', brokers: 1, client: 'worker', warmUp: 116_000, window: 4000 },
 }
