@@ -20,6 +20,19 @@ test('a linked list keeps the order of a set through additions, moves and repeat
       if (action === 'move') list.moveToEnd(node)
       else list.remove(node)
     }
-    assert.deepEqual([...list.values()], [...model])
+    assert.deepEqual([list.toArray(), list.size], [[...model], model.size])
+    assert.equal(
+      list.some((it) => it === node.value),
+      model.has(node.value),
+    )
   }
+})
+
+test('a removal after clear leaves the later values in the list', () => {
+  const list = new LinkedList<string>()
+  const nodes = [list.add('a'), list.add('b')]
+  list.clear()
+  list.add('c')
+  for (const node of nodes) list.remove(node)
+  assert.deepEqual([list.toArray(), list.size], [['c'], 1])
 })

@@ -6,8 +6,12 @@ export interface ListNode<Value> {
   newer: ListNode<Value> | null
 }
 
-/** Values that come and go with each request, oldest first. Unlike a Set, it neither hashes them nor reallocates a table. */
+/**
+ * Values that come and go with each request or call, oldest first. A Set would hash each and replace its table again and again. In V8, an
+ * old table refers to its values and to the next table, so all removed values would survive until a full garbage collection.
+ */
 export class LinkedList<Value> {
+  size = 0
   private oldest: ListNode<Value> | null = null
   private newest: ListNode<Value> | null = null
 
@@ -20,6 +24,7 @@ export class LinkedList<Value> {
   /** Also adds a node that was removed. */
   moveToEnd(node: ListNode<Value>): void {
     this.remove(node)
+    this.size += 1
     node.isListed = true
     node.older = this.newest
     if (this.newest === null) this.oldest = node
@@ -35,8 +40,22 @@ export class LinkedList<Value> {
     else older.newer = newer
     if (newer === null) this.newest = older
     else newer.older = older
+    this.size -= 1
     node.isListed = false
     node.older = node.newer = null
+  }
+
+  clear(): void {
+    while (this.oldest !== null) this.remove(this.oldest)
+  }
+
+  some(matches: (value: Value) => boolean): boolean {
+    for (let node = this.oldest; node !== null; node = node.newer) if (matches(node.value)) return true
+    return false
+  }
+
+  toArray(): Value[] {
+    return [...this.values()]
   }
 
   /** The list must not change during the iteration. */

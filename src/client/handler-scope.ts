@@ -1,4 +1,5 @@
 import { OdradekError } from '../base/odradek-error.ts'
+import { LinkedList, type ListNode } from '../base/linked-list.ts'
 import type { Timer } from '../base/ports.ts'
 import { type Millis, NEVER } from '../base/units.ts'
 import type { Reporter } from './events.ts'
@@ -79,7 +80,7 @@ export class HandlerScope {
   readonly inContext: InContext
   /** When a consumer's call last succeeded while its fetcher was full. */
   fullProgressAt: Millis = -Infinity
-  private readonly slots = new Set<HandlerSlot>()
+  private readonly slots = new LinkedList<HandlerSlot>()
   private timer: Timer | null = null
 
   constructor(budget: HandlerBudget, options: ScopeOptions = {}) {
@@ -92,29 +93,28 @@ export class HandlerScope {
 
   /** Handlers still run, and each of them may be waiting for a `close()`. */
   get hasOnlyClosingCalls(): boolean {
-    return this.hasRunningCall && [...this.slots].every((it) => it.call === noCall || closingCalls.has(it.call))
+    return this.hasRunningCall && this.slots.toArray().every((it) => it.call === noCall || closingCalls.has(it.call))
   }
 
   runs(call: number): boolean {
-    return [...this.slots].some((it) => it.call === call)
+    return this.slots.some((it) => it.call === call)
   }
 
   get hasRunningCall(): boolean {
-    for (const slot of this.slots) if (slot.call !== noCall) return true
-    return false
+    return this.slots.some((it) => it.call !== noCall)
   }
 
   bind<Args extends unknown[], Result>(callback: ((...given: Args) => Result) | undefined): typeof callback {
     return callback && ((...given) => this.inContext(() => callback(...given)))
   }
 
-  add(slot: HandlerSlot): void {
-    this.slots.add(slot)
+  add(slot: HandlerSlot): ListNode<HandlerSlot> {
     this.timer ??= this.budget.clock.after(slowCheckMs, this.reportSlowCalls)
+    return this.slots.add(slot)
   }
 
-  delete(slot: HandlerSlot): void {
-    this.slots.delete(slot)
+  remove(node: ListNode<HandlerSlot>): void {
+    this.slots.remove(node)
   }
 
   /** Ends the reports about handlers that outlive their consumer or worker. */
@@ -128,7 +128,7 @@ export class HandlerScope {
   private readonly reportSlowCalls = (): void => {
     const { clock } = this.budget
     this.timer = this.slots.size === 0 ? null : clock.after(slowCheckMs, this.reportSlowCalls)
-    for (const slot of this.slots) slot.maybeReport(clock.mono())
+    for (const slot of this.slots.toArray()) slot.maybeReport(clock.mono())
   }
 }
 

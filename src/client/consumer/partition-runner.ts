@@ -282,7 +282,7 @@ export class PartitionRunner implements AssignedPartition {
     const isOver = (): boolean => this.state !== 'running'
     const isInterrupted = (): boolean => isOver() || this.seekTarget !== null
     const hasWork = (): boolean => this.seekTarget !== null || (!this.isPaused && this.stopOffset !== NO_OFFSET && !this.isAtEnd)
-    scope.add(this.slot)
+    const slotNode = scope.add(this.slot)
     while (!isOver()) {
       await this.wakeup.until(() => isOver() || hasWork())
       if (isOver() || !hasWork()) continue
@@ -303,7 +303,7 @@ export class PartitionRunner implements AssignedPartition {
     // The final commit includes a last seek. The consumer reports a failure as SEEK_LOST.
     if (this.seekTarget !== null) await this.applySeek().catch(() => {})
     this.isAbandoned = true
-    scope.delete(this.slot)
+    scope.remove(slotNode)
   }
 
   /** Commits the new position before any record is handled there. Returns the pause before the next read. */

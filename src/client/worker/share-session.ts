@@ -60,10 +60,12 @@ export interface SessionHooks extends JobHooks {
 
 interface Partition extends AssignedPartition {
   /** The latest delivery of each offset that is not over. */
-  readonly jobs: Map<Offset, HeldJob>
+  jobs: Map<Offset, HeldJob>
+  /** The new jobs since `jobs` was last copied. */
+  addedCount: number
   readonly records: AcquiredRecords
   /** The offsets that were finished for good during the current fetch, whose response may be older than that. */
-  readonly confirmed: Set<Offset>
+  confirmed: Set<Offset>
 }
 
 type FetchedPartition = ShareFetchResponse['responses'][number]['partitions'][number]
@@ -249,7 +251,7 @@ export class ShareSession {
     }
     for (const [key, it] of byKey) {
       if (this.partitions.has(key)) continue
-      this.partitions.set(key, { ...it, jobs: new Map(), records: new AcquiredRecords(it), confirmed: new Set() })
+      this.partitions.set(key, { ...it, jobs: new Map(), addedCount: 0, records: new AcquiredRecords(it), confirmed: new Set() })
       this.hasChangedPartitions = true
     }
   }
@@ -446,7 +448,7 @@ export class ShareSession {
     const wanted = new Map(this.partitions)
     this.hasChangedPartitions = false
     // The response cannot be older than a confirmation from before the request.
-    for (const it of wanted.values()) it.confirmed.clear()
+    for (const it of wanted.values()) it.confirmed = new Set()
     const ticket = this.epochs.take()
     const body = {
       groupId: this.groupId,
@@ -614,6 +616,7 @@ export class ShareSession {
   private acquire(partition: Partition, fetched: FetchedPartition, lock: Lock, jobs: HeldJob[]): number {
     if (fetched.acquiredRecords.length === 0) return 0
     this.setRenewalMs(lock.lockMs)
+    maybeCopyJobs(partition)
     const detachedJobs = this.hooks.detached.all()
     const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
     const dueTimeOf = dueTimesIn(fetched)
@@ -685,6 +688,7 @@ export class ShareSession {
     const job = new HeldJob(partition, offset, deliveryCount, found instanceof Error ? null : found, lockedAt, lockMs)
     job.holder = this.memberId
     partition.jobs.set(offset, job)
+    partition.addedCount += 1
     this.watchLock(job)
     return job
   }
@@ -876,6 +880,13 @@ export class ShareSession {
     this.hooks.onClaimed(this, job)
     return true
   }
+}
+
+/** A long-lived Map would keep its deleted jobs until a full garbage collection (see `LinkedList`). Two new jobs pay for one copied job. */
+function maybeCopyJobs(partition: Partition): void {
+  if (partition.addedCount < 2 * partition.jobs.size) return
+  partition.jobs = new Map(partition.jobs)
+  partition.addedCount = 0
 }
 
 function missingIn(all: ReadonlyMap<string, Partition>, other: ReadonlyMap<string, Partition>): Partition[] {

@@ -11,6 +11,7 @@ import { Member } from '../consumer/member.ts'
 import { Retries } from '../consumer/retries.ts'
 import { watchTopics } from '../consumer/topic-watch.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
+import { LinkedList, type ListNode } from '../../base/linked-list.ts'
 import { Wakeup } from '../../base/concurrency/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
@@ -70,6 +71,8 @@ const retireMsMax: Millis = 1_000
 /** After the handlers, `close` gives the last outcomes and the leave at least this long each. */
 const closeStepMsMin: Millis = 1_000
 
+const isRedelivered = ({ job }: Entry): boolean => job.deliveryCount > 1
+
 /**
  * Runs the jobs of a share group (decision 0169). It keeps one session with each leader of its topics, and divides its slots among them.
  *
@@ -106,7 +109,7 @@ export class Worker {
   private readonly warned = new Set<string>()
   private readonly cleanups: (() => void)[] = []
   private waiting: Entry[] = []
-  private readonly running = new Set<Entry>()
+  private readonly running = new LinkedList<Entry>()
   /** The jobs in `running` whose lock is lost, by idempotency key. */
   private readonly lost = new Map<string, HeldJob>()
   /** The idempotency keys of the jobs whose call has exceeded `handlerTimeout` and still runs. */
@@ -157,15 +160,15 @@ export class Worker {
       queueWarnings: new QueueWarnings(this.clock, options, (it) => this.warn(it)),
       detached: this.detached,
       onClaimed: (session, job) => {
-        for (const it of [...this.running, ...this.waiting]) if (it.job === job) it.session = session
+        for (const it of [...this.running.toArray(), ...this.waiting]) if (it.job === job) it.session = session
       },
       onReopened: (session, job) => {
         const entry = { job, session, returnAt: NEVER, uncaughtCount: deps.scope.options.tracker?.uncaughtCount() }
-        this.running.add(entry)
+        const node = this.running.add(entry)
         // The session is assembling a request, and must not start another one now.
         void Promise.resolve()
           .then(() => this.onThrown(entry, job.error))
-          .then(() => this.onEnded(entry))
+          .then(() => this.onEnded(node))
       },
       hasRunningJobs: () => this.running.size > 0,
       takesSuspect: (session) => this.suspects.tryTake(session, this.clock.mono()),
@@ -187,7 +190,7 @@ export class Worker {
   /** Returns the unstarted jobs, gives running handlers `timeoutMs`, and leaves. Never rejects. */
   close(timeoutMs: Millis): Promise<void> {
     this.closing ??= this.shutDown(timeoutMs)
-    for (const { job } of this.running) job.onClosing()
+    for (const { job } of this.running.toArray()) job.onClosing()
     this.wakeup.notify()
     return this.closing
   }
@@ -206,7 +209,7 @@ export class Worker {
   /** A job has left its handler, and its leader has not confirmed the outcome. */
   get hasUnstoredOutcomes(): boolean {
     return (
-      [...this.running].some(({ job }) => job.isOpen && job.inCall === null) ||
+      this.running.some(({ job }) => job.isOpen && job.inCall === null) ||
       this.detached.all().some((it) => !it.isOpen) ||
       this.allSessions().some((it) => it.state !== 'ended' && it.hasOutcomes)
     )
@@ -386,7 +389,7 @@ export class Worker {
     this.startJobs()
   }
 
-  private readonly hasSlot = (job: HeldJob): boolean => [...this.running].some((it) => it.job === job)
+  private readonly hasSlot = (job: HeldJob): boolean => this.running.some((it) => it.job === job)
 
   private closeRetiring(now: Millis): void {
     for (const [session, until] of this.retiring) {
@@ -408,7 +411,8 @@ export class Worker {
 
   /** Other brokers would count the attempt, so their jobs keep waiting. */
   private returnSurplus(now: Millis): void {
-    for (const it of this.isClosed() ? this.running : []) if (it.job.state === 'decoding' && it.session.hasQueueFeatures) this.interrupt(it)
+    for (const it of this.isClosed() ? this.running.toArray() : [])
+      if (it.job.state === 'decoding' && it.session.hasQueueFeatures) this.interrupt(it)
     for (const { job, session, returnAt } of this.waiting) {
       const isSurplus = !this.takesJobs(now) || now >= returnAt
       if (isSurplus && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
@@ -445,7 +449,7 @@ export class Worker {
     let count = this.countQuickJobs(now, 0)
     // The queue's rate limit counts deliveries, so many jobs that wait here could start in a burst.
     for (const it of this.sessions.values()) count = Math.min(count, Math.floor(it.jobsPerMsMax * aheadMs))
-    if (count === 0 || [...this.running, ...this.waiting].some((it) => it.job.deliveryCount > 1)) return 0
+    if (count === 0 || this.running.some(isRedelivered) || this.waiting.some(isRedelivered)) return 0
     return Math.min(count, [...this.sessions.values()].every((it) => it.hasQueueFeatures) ? aheadJobsMax : this.options.concurrency)
   }
 
@@ -526,7 +530,7 @@ export class Worker {
       onTimeout: (error, result) => this.onTimeout(job, error, result),
       onError: reporter.onError,
     })
-    scope.add(slot)
+    const slotNode = scope.add(slot)
     this.slots += 1
     for (let entry = this.takeWaiting(); entry !== undefined; entry = this.takeWaiting()) {
       const taken = entry
@@ -537,7 +541,7 @@ export class Worker {
         this.begin(taken, scope.budget.checkedAt) ? handler(new RunningJob(decoded, taken.job)) : undefined
       job.state = 'decoding'
       job.inCall = scope.inContext
-      this.running.add(entry)
+      const node = this.running.add(entry)
       this.rateLimit?.reserve(job)
       if (this.isOverdue(job)) await this.awaitOverdueCall(entry)
       const mayStart = slot.mayStart()
@@ -558,18 +562,18 @@ export class Worker {
         await this.onThrown(entry, error)
       }
       slot.end()
-      this.onEnded(entry)
+      this.onEnded(node)
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
     }
-    scope.delete(slot)
+    scope.remove(slotNode)
     this.slots -= 1
   }
 
-  private onEnded(entry: Entry): void {
-    const { job } = entry
+  private onEnded(node: ListNode<Entry>): void {
+    const { job } = node.value
     this.rateLimit?.release(job)
-    this.running.delete(entry)
+    this.running.remove(node)
     if (this.lost.size > 0 && this.lost.get(job.idempotencyKey) === job) this.lost.delete(job.idempotencyKey)
     this.schedule()
   }
@@ -685,12 +689,13 @@ export class Worker {
     const { clock, wakeup } = this
     const deadline = clock.mono() + timeoutMs
     const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - clock.mono())
-    const unfinished = (): Entry[] => [...this.running].filter((it) => it.job.state === 'running')
+    const unfinished = (): Entry[] => this.running.toArray().filter((it) => it.job.state === 'running')
     const moverClosed = this.mover.stop()
     this.initialized.stopPolling()
     this.schedule()
     const mayGetJobs = (it: ShareSession): boolean => !it.hasQueueFeatures && it.state === 'open' && it.isFetching
-    const hasWork = (): boolean => [...this.waiting, ...this.running].some((it) => it.job.isOpen) || this.allSessions().some(mayGetJobs)
+    const hasWork = (): boolean =>
+      [...this.waiting, ...this.running.toArray()].some((it) => it.job.isOpen) || this.allSessions().some(mayGetJobs)
     await wakeup.until(() => !hasWork() && this.detached.size === 0, timeoutMs)
     this.hasStopped = true
     for (const entry of unfinished()) {
