@@ -89,12 +89,29 @@ function encodeHeaders(headers: unknown): readonly RawHeader[] {
   })
 }
 
+interface Conversion<T> {
+  readonly verb: 'encode' | 'decode'
+  readonly run: (codec: Codec<never, unknown>, input: unknown, context: CodecContext) => MaybePromise<T>
+}
+
+const encoding: Conversion<Buffer> = {
+  verb: 'encode',
+  run: (codec, input, context) => andThen(codec.encode(input as never, context), (bytes) => toBuffer(bytes, 'result of the codec')),
+}
+const decoding: Conversion<unknown> = { verb: 'decode', run: (codec, input, context) => codec.decode(input as Buffer, context) }
+
+function fail(verb: Conversion<unknown>['verb'], topic: Topic, part: Part, cause: unknown): never {
+  const code = cause instanceof OdradekError && cause.code.startsWith('REGISTRY_') ? cause.code : `${verb.toUpperCase()}_FAILED`
+  throw new OdradekError(code, `Cannot ${verb} a ${part} of topic ${topic.name}: ${messageOf(cause).replace(/\.$/, '')}.`, { cause })
+}
+
 /** `services` is added to the context of each codec. */
 export class RecordConverter {
-  private readonly services: object
+  /** Has every field, because V8 is several times slower with a spread that gains one. */
+  private readonly context: CodecContext
 
   constructor(services: object) {
-    this.services = services
+    this.context = { topic: '', part: 'key', headers: noRawHeaders, ...services }
   }
 
   /** Fails with an OdradekError. */
@@ -119,45 +136,44 @@ export class RecordConverter {
       return { key: keyBytes, value: value === null ? null : toBuffer(value, 'value'), headers, partition, timestamp }
     }
     if (value === undefined) throw invalid('The record has no value.')
-    const encodePart = (part: Part, given: unknown): MaybePromise<Buffer | null> =>
-      this.apply('encode', topic, part, given, headers, (codec, context) =>
-        andThen(codec.encode(given as never, context), (bytes) => toBuffer(bytes, 'result of the codec')),
-      )
-    return andThen(encodePart('key', key), (keyBytes) =>
-      andThen(encodePart('value', value), (valueBytes) => ({ key: keyBytes, value: valueBytes, headers, partition, timestamp })),
+    return andThen(this.apply(encoding, topic, 'key', key, headers), (keyBytes) =>
+      andThen(this.apply(encoding, topic, 'value', value, headers), (valueBytes) => ({
+        key: keyBytes,
+        value: valueBytes,
+        headers,
+        partition,
+        timestamp,
+      })),
     )
   }
 
   /** Fails with an OdradekError. */
   decode(topic: Topic | undefined, record: ConsumedRecord): MaybePromise<AnyRecord> {
     if (topic === undefined) return incoming(record, record.key, record.value)
-    const decodePart = (part: Part): MaybePromise<{ readonly decoded: unknown } | null> =>
-      this.apply('decode', topic, part, record[part], record.headers, (codec, context) =>
-        andThen(codec.decode(record[part] as Buffer, context), (decoded) => ({ decoded })),
-      )
-    return andThen(decodePart('key'), (key) =>
-      andThen(decodePart('value'), (value) => incoming(record, key === null ? null : key.decoded, value === null ? null : value.decoded)),
+    return andThen(this.apply(decoding, topic, 'key', record.key, record.headers), (key) =>
+      andThen(this.apply(decoding, topic, 'value', record.value, record.headers), (value) => incoming(record, key, value)),
     )
   }
 
   private apply<T>(
-    verb: 'encode' | 'decode',
+    { verb, run }: Conversion<T>,
     topic: Topic,
     part: Part,
     input: unknown,
     headers: readonly RawHeader[],
-    run: (codec: Codec<never, unknown>, context: CodecContext) => MaybePromise<T>,
   ): MaybePromise<T | null> {
-    const fail = (cause: unknown): never => {
-      const code = cause instanceof OdradekError && cause.code.startsWith('REGISTRY_') ? cause.code : `${verb.toUpperCase()}_FAILED`
-      throw new OdradekError(code, `Cannot ${verb} a ${part} of topic ${topic.name}: ${messageOf(cause).replace(/\.$/, '')}.`, { cause })
-    }
-    if (input === null) return part === 'key' || topic.tombstones ? null : fail(new Error('it is null; set tombstones: true in topic()'))
+    if (input === null)
+      return part === 'key' || topic.tombstones ? null : fail(verb, topic, part, new Error('it is null; set tombstones: true in topic()'))
     try {
-      const result = run(topic[part], { topic: topic.name, part, headers, ...this.services })
-      return isPromise(result) ? result.then((it) => it, fail) : result
+      const result = run(part === 'key' ? topic.key : topic.value, input, { ...this.context, topic: topic.name, part, headers })
+      return isPromise(result)
+        ? result.then(
+            (it) => it,
+            (error: unknown) => fail(verb, topic, part, error),
+          )
+        : result
     } catch (error) {
-      return fail(error)
+      return fail(verb, topic, part, error)
     }
   }
 }
