@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test, type TestContext } from 'node:test'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { createReporter } from './reporter.ts'
@@ -57,4 +58,20 @@ test('endless distinct errors fill neither the terminal nor the memory', (t) => 
   assert.ok(printed.length >= seenStacksMax && printed.length < seenStacksMax + 100, String(printed.length))
   assert.deepEqual(stacks.framesIfNew(errorAt(`a.js:${seenStacksMax}`)), [])
   assert.deepEqual(stacks.framesIfNew(errorAt('a.js:0')), ['at a.js:0'])
+})
+
+test('a published event has the client id and all of its own fields', (t) => {
+  const published: unknown[] = []
+  const listener = (event: unknown): void => void published.push(event)
+  subscribe('odradek:client', listener)
+  t.after(() => unsubscribe('odradek:client', listener))
+  const events = [
+    { type: 'job-settled', group: 'g', topic: 'jobs', partition: 1, offset: 2, attempt: 3, outcome: 'retried', confirmed: false },
+    { type: 'throttled', broker: 1, throttleMs: 5 },
+  ] as const
+  for (const event of events) createReporter('app', undefined).emit(event)
+  assert.deepEqual(
+    published,
+    events.map((it) => ({ clientId: 'app', ...it })),
+  )
 })

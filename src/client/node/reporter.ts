@@ -3,7 +3,7 @@ import type { Millis } from '../../base/units.ts'
 import { monoNow } from '../../node/system/real-timers.ts'
 import type { Reporter } from '../events.ts'
 import { messageOf } from '../thrown-values.ts'
-import type { ClientError } from '../types.ts'
+import type { ClientError, ClientEvent } from '../types.ts'
 import { publicError } from './public-errors.ts'
 import { SeenStacks } from './seen-stacks.ts'
 
@@ -18,6 +18,13 @@ const queueWarning = /^(QUEUE_|NO_DEAD_LETTER_TOPIC$)/
 const handlerCodes: ReadonlySet<string> = new Set(['HANDLER_FAILED', 'JOB_REJECTED', 'JOB_DEAD'])
 /** Text from a record must not start a line, send a command to the terminal, or reorder the text around it. */
 const controlCharacters = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu
+
+/** Lists the fields of the event that every job has, because V8 is several times slower with a spread that gains a field. */
+function withClientId(clientId: string, event: ClientEvent): ClientEvent & { readonly clientId: string } {
+  if (event.type !== 'job-settled') return { clientId, ...event }
+  const { type, group, topic, partition, offset, attempt, outcome, confirmed } = event
+  return { clientId, type, group, topic, partition, offset, attempt, outcome, confirmed }
+}
 
 /** Publishes the events of one client, and passes its problems to `onError`, or else to standard error. */
 export function createReporter(clientId: string, onError: ((error: ClientError) => unknown) | undefined): Reporter {
@@ -35,7 +42,7 @@ export function createReporter(clientId: string, onError: ((error: ClientError) 
   }
   return {
     emit(event) {
-      if (events.hasSubscribers) events.publish({ clientId, ...event })
+      if (events.hasSubscribers) events.publish(withClientId(clientId, event))
     },
     onError(error) {
       if (onError === undefined) return print(error)
