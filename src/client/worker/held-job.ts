@@ -9,6 +9,11 @@ import type { IncomingRecord, JobOutcome } from '../types.ts'
 import { type AnyRecord, copyOf } from '../values.ts'
 import type { AcquiredRecord } from './acquired-records.ts'
 
+export interface JobPartition extends AssignedPartition {
+  /** The topic id and the partition. It is kept, because building and hashing it costs several times as much as the lookup. */
+  readonly key: string
+}
+
 /**
  * An offset whose lock a share session holds.
  *
@@ -37,7 +42,7 @@ export class HeldJob {
   holder: string | null = null
   /** The leader has reported that the job may have crashed earlier workers. */
   isSuspect = false
-  at: AssignedPartition
+  at: JobPartition
   readonly offset: Offset
   readonly deliveryCount: number
   /** Includes the attempts of the job's earlier copies. */
@@ -56,14 +61,7 @@ export class HeldJob {
   private controller: AbortController | null = null
   private closeController: AbortController | null = null
 
-  constructor(
-    at: AssignedPartition,
-    offset: Offset,
-    deliveryCount: number,
-    record: AcquiredRecord | null,
-    lockedAt: Millis,
-    lockMs: Millis,
-  ) {
+  constructor(at: JobPartition, offset: Offset, deliveryCount: number, record: AcquiredRecord | null, lockedAt: Millis, lockMs: Millis) {
     this.at = at
     this.offset = offset
     this.deliveryCount = deliveryCount

@@ -30,7 +30,7 @@ import {
 import { type AcquiredRecord, AcquiredRecords } from './acquired-records.ts'
 import { assertMayHold, classifyDelivery, type DeliveryFacts, distinctRanges } from './delivery.ts'
 import type { DetachedJobs, JobHooks } from './detached-jobs.ts'
-import { firstDueTimeOf, HeldJob, lockLost, placeOf } from './held-job.ts'
+import { firstDueTimeOf, HeldJob, type JobPartition, lockLost, placeOf } from './held-job.ts'
 import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
 import { missingQueuePauseMs, QueueCheck, type QueueWarnings } from './queue-check.ts'
 import { SessionEpochs, type Ticket } from './session-epochs.ts'
@@ -58,7 +58,7 @@ export interface SessionHooks extends JobHooks {
   readonly onChange: () => void
 }
 
-interface Partition extends AssignedPartition {
+interface Partition extends JobPartition {
   /** The latest delivery of each offset that is not over. */
   jobs: Map<Offset, HeldJob>
   /** The new jobs since `jobs` was last copied. */
@@ -251,7 +251,7 @@ export class ShareSession {
     }
     for (const [key, it] of byKey) {
       if (this.partitions.has(key)) continue
-      this.partitions.set(key, { ...it, jobs: new Map(), addedCount: 0, records: new AcquiredRecords(it), confirmed: new Set() })
+      this.partitions.set(key, { ...it, key, jobs: new Map(), addedCount: 0, records: new AcquiredRecords(it), confirmed: new Set() })
       this.hasChangedPartitions = true
     }
   }
@@ -811,7 +811,7 @@ export class ShareSession {
   }
 
   private partitionOf({ at }: HeldJob): Partition | undefined {
-    return this.partitions.get(partitionName(at.topicId, at.partition))
+    return this.partitions.get(at.key)
   }
 
   private setRenewalMs(lockMs: Millis): void {
