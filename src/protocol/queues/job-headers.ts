@@ -129,7 +129,7 @@ function readBesideOrigin({ headers }: WithHeaders, name: 'retries' | 'due' | 'f
 
 /** The attempts of the job's earlier copies. Null unless the record is the copy of a released job, with a valid header. */
 export function copiedAttemptsOf({ headers }: WithHeaders): number | null {
-  const used = readJobHeader(sinceDeadLetter(headers), 'attempts')
+  const used = headers.length === 0 ? null : readJobHeader(sinceDeadLetter(headers), 'attempts')
   return used !== null && used <= usedAttemptsMax ? used : null
 }
 

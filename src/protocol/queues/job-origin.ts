@@ -25,15 +25,19 @@ export function headersWithOrigin(record: JobRecord): readonly JobHeader[] {
   return record.headers.some(isOrigin) ? record.headers : [...record.headers, newOrigin(record, 't')]
 }
 
+/** Most jobs have no headers, and V8 does not inline `findLast`. */
+function originTextOf(headers: readonly JobHeader[]): string | undefined {
+  return headers.length === 0 ? undefined : headers.findLast(isOrigin)?.value?.toString()
+}
+
 /** The timestamp of the job's first record. */
 export function firstTimestampOf({ headers, timestamp }: Pick<JobRecord, 'headers' | 'timestamp'>): number {
-  const origin = headers.findLast(isOrigin)?.value?.toString()
-  return Number(origin?.match(/^t?\d+-\d+-(-?\d{1,16})$/)?.[1] ?? timestamp)
+  return Number(originTextOf(headers)?.match(/^t?\d+-\d+-(-?\d{1,16})$/)?.[1] ?? timestamp)
 }
 
 /** The checksum distinguishes the new jobs to which another client has forwarded one job's headers. */
 export function idempotencyKeyOf(record: JobRecord & { readonly topic: string }): string {
   const checksum = [record.key, record.value].reduce((crc, it) => (it === null ? crc : crc32c(it, crc)), record.key?.length ?? 0) >>> 0
-  const origin = record.headers.findLast(isOrigin)?.value?.toString() ?? ownOrigin(record)
+  const origin = originTextOf(record.headers) ?? ownOrigin(record)
   return `${record.topic}:${origin}:${checksum.toString(16)}`
 }
