@@ -36,7 +36,7 @@ import type {
   Worker,
   WorkOptions,
 } from './types.ts'
-import { copyOf, incoming, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+import { type CodecServices, copyOf, incoming, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
 import { SuspectPermit } from './worker/suspect-permit.ts'
 import { type WorkCall, workCallOf } from './worker/work-call.ts'
 import { Worker as RawWorker, type WorkerDeps } from './worker/worker.ts'
@@ -53,7 +53,7 @@ export interface ClientOptions
   /** Called with true when the client gets work, and with false when it is idle again. */
   readonly onBusy?: (isBusy: boolean) => void
   /** Creates the members that the context of each codec also has. */
-  readonly codecServices?: (admin: AdminClient) => object
+  readonly codecServices?: (admin: AdminClient) => CodecServices
   readonly checkSend?: SenderDeps['checkCall']
   readonly tracer?: Tracer | undefined
   readonly tracker?: CallTracker | undefined

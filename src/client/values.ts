@@ -105,13 +105,17 @@ function fail(verb: Conversion<unknown>['verb'], topic: Topic, part: Part, cause
   throw new OdradekError(code, `Cannot ${verb} a ${part} of topic ${topic.name}: ${messageOf(cause).replace(/\.$/, '')}.`, { cause })
 }
 
-/** `services` is added to the context of each codec. */
-export class RecordConverter {
-  /** Has every field, because V8 is several times slower with a spread that gains one. */
-  private readonly context: CodecContext
+/** The members that the context of each codec also has, for the library's own codecs. */
+export interface CodecServices {
+  readonly reporter?: unknown
+  readonly formats?: unknown
+}
 
-  constructor(services: object) {
-    this.context = { topic: '', part: 'key', headers: noRawHeaders, ...services }
+export class RecordConverter {
+  private readonly services: CodecServices
+
+  constructor(services: CodecServices) {
+    this.services = services
   }
 
   /** Fails with an OdradekError. */
@@ -164,8 +168,10 @@ export class RecordConverter {
   ): MaybePromise<T | null> {
     if (input === null)
       return part === 'key' || topic.tombstones ? null : fail(verb, topic, part, new Error('it is null; set tombstones: true in topic()'))
+    const { reporter, formats } = this.services
+    const context: CodecContext & Required<CodecServices> = { topic: topic.name, part, headers, reporter, formats }
     try {
-      const result = run(part === 'key' ? topic.key : topic.value, input, { ...this.context, topic: topic.name, part, headers })
+      const result = run(part === 'key' ? topic.key : topic.value, input, context)
       return isPromise(result)
         ? result.then(
             (it) => it,

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer' // Each use of the global calls a getter.
 import { OdradekError } from '../../base/odradek-error.ts'
 import { check } from '../arguments/library-checks.ts'
 import type { Reporter } from '../events.ts'
