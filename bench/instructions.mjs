@@ -32,7 +32,7 @@ const builds = [...(options.baseline === 'none' ? [] : [[options.baseline, distO
 const format = (value) => value.toLocaleString('en-US', { maximumFractionDigits: value < 1 ? 3 : value < 1000 ? 1 : 0 })
 const printRow = (cells) => console.log(`| ${cells.join(' | ')} |`)
 
-const columns = ['Operation', 'Build', 'Instructions', 'Ratio', 'Allocated bytes', 'System calls', 'Clock reads']
+const columns = ['Operation', 'Build', 'Instructions', 'Ratio', 'Garbage collector', 'Allocated bytes', 'System calls', 'Clock reads']
 printRow(columns)
 printRow(columns.map(() => '---'))
 const notes = []
@@ -40,10 +40,10 @@ for (const name of names) {
   let baseline
   for (const [build, directory] of builds) {
     const counts = await count(directory, operations[name], { namesFunctions: functionCount > 0 })
-    const { instructions, allocatedBytes, systemCalls, clockReads, byFunction } = counts
+    const { instructions, collector, allocatedBytes, systemCalls, clockReads, byFunction } = counts
     baseline ??= instructions
     const ratio = instructions / baseline
-    const others = [allocatedBytes, systemCalls, clockReads].map(format)
+    const others = [collector, allocatedBytes, systemCalls, clockReads].map(format)
     printRow([operations[name].title, build, format(instructions), ratio.toFixed(3), ...others])
     const functions = byFunction.slice(0, functionCount).map(([owner, own]) => `${format(own).padStart(9)}  ${owner.slice(0, 120)}`)
     if (functionCount > 0) notes.push([`${operations[name].title}, ${build}:`, ...functions].join('\n'))

@@ -6,6 +6,8 @@ import { promisify } from 'node:util'
 
 /** Nothing is counted within these functions of V8, which compile code or discard it. */
 const compilerEntries = ['Optimize*', 'Compile*', 'BytecodeBudgetInterrupt*', 'NotifyDeoptimized*']
+/** Not the lambda within it, whose name has the same start. */
+const isCollector = (name) => /^v8::internal::Heap::CollectGarbage\([^)]*\)$/.test(name)
 /** Without valgrind, these calls do not enter the kernel. */
 const isClockRead = (name) => /clock_gettime|gettimeofday/.test(name)
 
@@ -50,36 +52,40 @@ function javaScriptNames(pid) {
   return (address) => byPage.get(Math.floor(address / pageBytes))?.find((it) => it.start <= address && address < it.end)?.name
 }
 
-/** The own cost of each instruction, in the format of https://valgrind.org/docs/manual/cl-format.html. @param {string} text */
+/** The own cost of each instruction, or the whole cost of a call to `callee`, in the format of https://valgrind.org/docs/manual/cl-format.html. @param {string} text */
 function* costsIn(text) {
   const names = new Map()
   let name = ''
+  let callee = ''
   let isCallCost = false
   for (const line of text.split('\n')) {
     const named = /^(c?fn)=(\(\d+\))(?: (.*))?/.exec(line)
     if (named !== null) {
       if (named[3] !== undefined) names.set(named[2], named[3].replace(/'\d+$/, ''))
       if (named[1] === 'fn') name = names.get(named[2])
-    } else if (line.startsWith('0x') && !isCallCost) {
+      else callee = names.get(named[2])
+    } else if (line.startsWith('0x')) {
       const [address, instructions = 0, calls = 0] = line.split(' ').map(Number)
-      yield { name, address, instructions, calls }
+      yield { name, callee: isCallCost ? callee : null, address, instructions, calls }
     }
     isCallCost = line.startsWith('calls=')
   }
 }
 
 /**
- * The counts between a report and the one before it.
+ * The counts between a report and the one before it. The garbage collector's instructions are apart, because they repeat less well.
  * @param {string} directory @param {number} pid @param {number} report the first is 1
  */
 export function readCounts(directory, pid, report) {
   const javaScriptAt = javaScriptNames(pid)
-  const counts = { instructions: 0, systemCalls: 0, clockReads: 0, byFunction: new Map() }
-  for (const { name, address, instructions, calls } of costsIn(readFileSync(join(directory, `counts.${report}-01`), 'utf8'))) {
+  const counts = { instructions: 0, collector: 0, systemCalls: 0, clockReads: 0, byFunction: new Map() }
+  for (const { name, callee, address, instructions, calls } of costsIn(readFileSync(join(directory, `counts.${report}-01`), 'utf8'))) {
+    if (callee !== null && isCollector(callee)) counts.collector += instructions
+    if (callee !== null) continue
     counts[isClockRead(name) ? 'clockReads' : 'systemCalls'] += calls
     counts.instructions += instructions
     const owner = name.startsWith('0x') ? (javaScriptAt(address) ?? '(JavaScript)') : name
     counts.byFunction.set(owner, (counts.byFunction.get(owner) ?? 0) + instructions)
   }
-  return counts
+  return { ...counts, instructions: counts.instructions - counts.collector }
 }

@@ -14,30 +14,20 @@ const jobsPerRound = 4000
 /** The client starts few calls at once, and doubles that limit in each 100 ms. The first jobs are slow, so that it has its final value. */
 const slowJobs = { count: 700, durationMs: 50 }
 
-/** One collection more or less would change a window's count by several percent. These intervals are shorter than V8's own. */
-const operationsPerCollection = { job: 1000, record: 300_000 }
+/** One collection more or less would show in a window. This interval is shorter than V8's own. */
+const jobsPerCollection = 1000
 
-// Whether V8 allocates at a site directly in the old generation depends on the timing of the start.
-setFlagsFromString('--no-allocation-site-pretenuring')
-// The counts include no full collection.
-setFlagsFromString('--heap-growing-percent=1000')
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc')
-let completed = 0
 
 const roles = {
-  consumer: () =>
-    client.consume({ group: 'load', topics: ['load'] }, async () => {
-      countOperation()
-      completed += 1
-      // Responses cause full collections. This one ends the warm-up, and the windows end before the next.
-      if (completed % operationsPerCollection.record === 0) collectGarbage()
-    }).ready,
+  consumer: () => client.consume({ group: 'load', topics: ['load'] }, async () => countOperation()).ready,
 
   /** The load of bench/queues.mjs. */
   async worker() {
     const queue = topic('load', { value: json() })
     let sent = 0
+    let completed = 0
     const keepSending = () => {
       const roundEnd = completed - (completed % jobsPerRound) + jobsPerRound
       for (; sent + jobsPerCall <= Math.min(roundEnd, completed + unfinishedJobsMax); sent += jobsPerCall) {
@@ -50,7 +40,7 @@ const roles = {
       completed += 1
       if (completed % jobsPerRound === 0) for (let left = jobsPerRound; left > 0; left -= 1) countOperation()
       // Between two rounds, no job would survive the collection.
-      if (completed % operationsPerCollection.job === operationsPerCollection.job / 2) collectGarbage({ type: 'minor' })
+      if (completed % jobsPerCollection === jobsPerCollection / 2) collectGarbage({ type: 'minor' })
       if (completed % jobsPerCall === 0) queueMicrotask(keepSending)
     })
     const handler = async () => {

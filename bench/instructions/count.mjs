@@ -13,7 +13,7 @@ import { nodeFlags, runOperations, runUntilSettled, SteppedProcess } from './loc
 
 const windows = 3
 const emptyTurns = 500
-const fields = ['instructions', 'allocatedBytes', 'systemCalls', 'clockReads']
+const fields = ['instructions', 'collector', 'allocatedBytes', 'systemCalls', 'clockReads']
 const startMs = 300_000
 const topicName = 'load'
 

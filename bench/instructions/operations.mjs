@@ -125,9 +125,9 @@ export const operations = {
     brokers: 1,
     partitions: 6,
     client: 'consumer',
-    warmUp: 300_000,
-    window: 30_000,
-    prepare: (topic) => fill(topic, { records: 150, recordBytes: 100 }, 1500),
+    warmUp: 900_000,
+    window: 240_000,
+    prepare: (topic) => fill(topic, { records: 150, recordBytes: 100 }, 2500),
   },
   job: { title: 'Plain job', brokers: 1, client: 'worker', warmUp: 116_000, window: 4000 },
 }

@@ -22,7 +22,7 @@ test('a rise of over 3 % needs a reason that names the operation, the last relea
     assert.notEqual(problemOf('job', 1.1, [{ ...accepted, ...change }]), null, JSON.stringify(change))
 })
 
-test('the cost of a call counts only in the called function, and a clock read is no system call', () => {
+test('a call counts only in the called function, a clock read is no system call, and the collector counts apart', () => {
   const directory = temporaryDirectory('counts')
   const lines = [
     'events: Ir sysCount sysTime',
@@ -32,12 +32,20 @@ test('the cost of a call counts only in the called function, and a clock read is
     'calls=2 0x20',
     '0x14 40 2',
     '0x18 7 1',
+    'cfn=(3) v8::internal::Heap::CollectGarbage(int)',
+    'calls=1 0x30',
+    '0x1c 100',
+    'fn=(3)',
+    '0x30 100',
+    'cfn=(4) v8::internal::Heap::CollectGarbage(int)::$_0::operator()() const',
+    'calls=1 0x40',
+    '0x34 60',
     'fn=(2)',
     '0x20 40 2',
   ]
   writeFileSync(join(directory, 'counts.2-01'), lines.join('\n'))
-  const byFunction = new Map(Object.entries({ uv_run: 12, clock_gettime: 40 }))
-  assert.deepEqual(readCounts(directory, 0, 2), { instructions: 52, systemCalls: 1, clockReads: 2, byFunction })
+  const byFunction = new Map(Object.entries({ uv_run: 12, 'v8::internal::Heap::CollectGarbage(int)': 100, clock_gettime: 40 }))
+  assert.deepEqual(readCounts(directory, 0, 2), { instructions: 52, collector: 100, systemCalls: 1, clockReads: 2, byFunction })
 })
 
 if (runsAllVariants)
@@ -46,5 +54,5 @@ if (runsAllVariants)
       const command = [join(root, 'bench', 'instructions.mjs'), '--only', name]
       const { stdout } = await promisify(execFile)(process.execPath, command).catch((error) => assert.fail(error.stdout + error.stderr))
       t.diagnostic(stdout)
-      assert.equal(stdout.match(/\| \d\.\d{3} \| [\d,.]+ \| [\d.]+ \| [\d.]+ \|$/gm)?.length, 2, stdout)
+      assert.equal(stdout.match(/\| \d\.\d{3} (\| [\d,.]+ ){4}\|$/gm)?.length, 2, stdout)
     })
