@@ -150,7 +150,8 @@ export async function count(dist, operation, { namesFunctions = false } = {}) {
     const topic = await (operation.client === 'worker' ? createQueue(dist, brokers) : createTopic(brokers, operation))
     const startLoad = await operation.prepare?.(topic)
     if (operation.client !== undefined) client = spawnClient(dist, brokers, operation.client, subject)
-    for (const { pid } of client === undefined ? brokers : [client, ...brokers]) processes.push(new SteppedProcess(directory, pid))
+    const children = [...(client === undefined ? [] : [client]), ...brokers.map((it) => it.child)]
+    for (const child of children) processes.push(await SteppedProcess.attach(directory, child))
     const [counted] = processes
     const completed = client === undefined ? startLoad().completed : () => counted.operations
     const counts = await countWindows({ processes, counted, completed, controller, directory }, operation)

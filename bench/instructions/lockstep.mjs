@@ -1,12 +1,14 @@
 // Gives turns to the processes that have preloaded ./turns.cjs, one at a time. This process handles its own sockets after each round.
 import { execFileSync } from 'node:child_process'
-import { closeSync, openSync, readSync, writeSync } from 'node:fs'
+import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import { until } from '../../test/rig/processes.mjs'
 
 const commands = { turn: Buffer.from([0]), report: Buffer.from([1]), emptyTurn: Buffer.from([2]) }
 /** 8 s on the processes' clocks. */
 const stalledRounds = 80_000
+const attachMs = 300_000
 
 /** @param {number} youngMiB the size of the young generation: a window must span many of its collections */
 export const nodeFlags = (youngMiB) => [
@@ -29,14 +31,23 @@ export class SteppedProcess {
   progress = new Float64Array(2)
   turns = 0
 
-  /** Blocks until the process has left real time. @param {string} directory its ODRADEK_TURNS @param {number} pid */
-  constructor(directory, pid) {
+  constructor(pid, commandPipe, responsePipe) {
     this.pid = pid
-    const prefix = join(directory, String(pid))
-    execFileSync('mkfifo', [`${prefix}.commands`, `${prefix}.responses`])
-    this.commands = openSync(`${prefix}.commands`, 'w')
-    this.responses = openSync(`${prefix}.responses`, 'r')
+    this.commands = commandPipe
+    this.responses = responsePipe
     this.awaitResponse()
+  }
+
+  /** Resolves when the process has left real time. @param {string} directory its ODRADEK_TURNS @param {import('node:child_process').ChildProcess} child */
+  static async attach(directory, child) {
+    const prefix = join(directory, String(child.pid))
+    execFileSync('mkfifo', [`${prefix}.commands`, `${prefix}.responses`])
+    const hasExited = () => child.exitCode !== null || child.signalCode !== null
+    // Without a reader, this call fails instead of blocking.
+    const open = () => hasExited() || openSync(`${prefix}.commands`, constants.O_WRONLY | constants.O_NONBLOCK)
+    const commandPipe = await until('the process takes turns', open, { timeoutMs: attachMs })
+    if (commandPipe === true) throw new Error(`process ${child.pid} has exited`)
+    return new SteppedProcess(child.pid, commandPipe, openSync(`${prefix}.responses`, 'r'))
   }
 
   get operations() {
