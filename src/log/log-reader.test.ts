@@ -54,3 +54,21 @@ test('a follower caches its appends once a consumer asks for a file range', asyn
   follower.readAsRange({ offset: 0, maxBytes: 1_000_000, untilOffset: 1 })
   assert.equal(await isNextAppendCached(), true)
 })
+
+test('the tail returns the same batches as the file, for all bounds', async () => {
+  const [cached, uncached] = [await new LogWorld().open(), await new LogWorld().withoutTail().open()]
+  for (const log of [cached, uncached])
+    for (const counts of [[1], [2], [1, 2], [1]])
+      log.appendAsLeader(Buffer.concat(counts.map((records) => buildTestBatch({ records }))), 1, 0)
+  const end = cached.logEndOffset
+  assert.deepEqual([end, cached.bytesFrom(0) < Infinity], [7, true])
+  for (let offset = 0; offset < end; offset++)
+    for (let until = offset; until <= end; until++)
+      for (const maxBytes of [batchBytes - 1, batchBytes, 3 * batchBytes, 1_000_000]) {
+        const readFrom = async (log: typeof cached) => {
+          const { records, startOffset, endOffset } = asRead(await log.read(offset, maxBytes, until, offset % 2 === 0))
+          return { bytes: Buffer.concat(records), startOffset, endOffset }
+        }
+        assert.deepEqual(await readFrom(cached), await readFrom(uncached), `${maxBytes} bytes from ${offset} until ${until}`)
+      }
+})

@@ -20,3 +20,15 @@ test('a file is closed after a whole interval without use, unless it is kept or 
   assert.equal(disk.openFiles, 1)
   assert.equal(files.use('idle').size(), 4)
 })
+
+test('at the limit, the least recently used file that is not pinned is closed', async () => {
+  const files = new OpenFiles(new MemoryDisk(), 3)
+  files.use('pinned', true)
+  await files.pinned('pinned', async () => {
+    const [busy, idle] = [files.use('busy', true), files.use('idle', true)]
+    files.use('busy')
+    files.use('new', true)
+    assert.equal(files.use('busy'), busy)
+    assert.notEqual(files.use('idle'), idle)
+  })
+})

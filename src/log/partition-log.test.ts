@@ -390,3 +390,14 @@ test('a mirrored append refuses a decreasing leader epoch', async () => {
   const outcome = log.appendUnchangedAsLeader(buildTestBatch({ baseOffset: 1, leaderEpoch: 3 }), 5)
   assert.deepEqual([outcome.kind === 'refused' && outcome.error, log.logEndOffset], [ErrorCode.OFFSET_OUT_OF_RANGE, 1])
 })
+
+test("each batch of an append must continue the sequence of its producer's earlier batches in that append", async () => {
+  const log = await new LogWorld().open()
+  const append = (...sequences: number[]) => {
+    const batches = sequences.map((baseSequence) => buildTestBatch({ producerId: 7, producerEpoch: 0, baseSequence }))
+    return log.appendAsLeader(Buffer.concat(batches), 1, 0).kind
+  }
+  assert.deepEqual([append(0), append(1, 2, 3), append(4, 6), log.logEndOffset], ['appended', 'appended', 'refused', 4])
+  append(4, 4)
+  assert.equal(log.logEndOffset, 4)
+})
