@@ -123,3 +123,14 @@ test('cancelled sleepers do not wake the thread one by one', async () => {
   await clock.advance(1_000)
   assert.equal(after.mock.callCount(), 1)
 })
+
+test('a cancelled sleeper does not wake at a deadline that an earlier one has replaced', async () => {
+  const { clock, queue } = setUp()
+  const sleeper = new Planned(80)
+  queue.schedule(sleeper)
+  sleeper.plan = [20]
+  queue.schedule(sleeper)
+  queue.cancel(sleeper)
+  await clock.advance(100)
+  assert.deepEqual(sleeper.woken, [])
+})
