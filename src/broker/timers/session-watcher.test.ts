@@ -2,15 +2,17 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
-import { startCluster } from '../../client/fixture.test.ts'
+import { authorizerProperties, startCluster } from '../../client/fixture.test.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { Producer } from '../../client/records/producer.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { ReadEpochs } from '../../network/client/read-epochs.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
+import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { FetchSessions } from '../replication/fetch-sessions.ts'
 import { SessionWatcher } from './session-watcher.ts'
 
@@ -33,7 +35,7 @@ async function start(t: TestContext, options: Parameters<typeof startCluster>[0]
   const fetcher = new Fetcher(view.client, [], { toEnd: false, readCommitted: true, view, idleWatcher: watcher, onRetry })
   const producer = new Producer(new ClusterView(cluster.admin), {})
   const opens = t.mock.method(FetchSessions.prototype, 'open').mock
-  const faults = { losesResponse: false }
+  const faults = { losesResponse: false, omitsRecords: false }
   let listed: number[] = []
   const toLeader = view.toLeader.bind(view)
   t.mock.method(view, 'toLeader', async (...request: Parameters<typeof toLeader>) => {
@@ -42,6 +44,10 @@ async function start(t: TestContext, options: Parameters<typeof startCluster>[0]
     listed.push(...topics.flatMap((it) => it.partitions.map((own) => own.partition)))
     const response = await toLeader(...request)
     if (attempt?.connection === 'watch' && faults.losesResponse) throw new AdminError('UNREACHABLE', 'The response was lost.')
+    if (attempt?.connection !== 'watch' && faults.omitsRecords) {
+      for (const topic of (response as FetchResponse).responses) for (const it of topic.partitions) Object.assign(it, { records: null })
+      await view.client.sleep(promptMs / 2)
+    }
     return response
   })
   const read: string[] = []
@@ -64,6 +70,7 @@ async function start(t: TestContext, options: Parameters<typeof startCluster>[0]
     ...cluster,
     view,
     watcher,
+    failures,
     faults,
     retries,
     feeds,
@@ -178,6 +185,26 @@ test('the metadata resumes the feeds of a leader that still responds without cha
   assert.deepEqual(await listedDuring(onHint), [2])
 })
 
+test('the metadata resumes the feeds of a recreated topic whose old leader still responds without changes', async (t) => {
+  const { world, run, view, cache } = await start(t)
+  const sessions = cache()
+  const recreated = { ...(view.topic('in') ?? assert.fail()), id: 'other' }
+  t.mock.method(view, 'topic', () => recreated)
+  await run(view.refresh())
+  await world.clock.advance(1_000)
+  assert.equal(sessions.size, 0)
+})
+
+test('a feed whose records did not fit into the response is not offered to the watcher', async (t) => {
+  const { watcher, faults, send, readAfter } = await start(t)
+  faults.omitsRecords = true
+  await send('a', 0)
+  const offers = t.mock.method(watcher, 'maybeWatch').mock
+  assert.deepEqual([await readAfter(suspendMs), offers.callCount()], ['', 0])
+  faults.omitsRecords = false
+  assert.equal(await readAfter(promptMs), 'a')
+})
+
 test('closing frees the slot', async (t) => {
   const { run, view, watcher, feeds, cache } = await start(t)
   assert.equal(cache().size, 1)
@@ -208,4 +235,57 @@ test("a broker's idle movers list no partition, and start a job on time", async 
   await run(client.send('jobs', [{ value: 'job', delay }]))
   await world.clock.advance(delay + commitMs + promptMs)
   assert.equal(world.recordsOf(1, 'jobs', 0).filter((it) => String(it.value) === 'job').length, 1)
+})
+
+test("a broker's idle movers start a job on time after its queue was recreated", async () => {
+  const { world, admin, run, open, deleteTopic } = await startCluster({ brokers: 3 })
+  for (let round = 0; round < 2; round += 1) {
+    await run(createQueue(admin, { name: 'jobs', jobDelays: true, partitions: 1 }))
+    await world.clock.advance(2 * suspendMs)
+    const { client } = await open()
+    await run(client.send('jobs', [{ value: `job ${round}`, delay: 3_000 }]))
+    const leader = world.leaderOf('jobs', 0)
+    const count = () => world.recordsOf(leader, 'jobs', 0).filter((it) => String(it.value) === `job ${round}`).length
+    await world.until(() => count() === 1, 3_500)
+    await world.clock.advance(2 * suspendMs)
+    assert.equal(count(), 1)
+    for (const topic of [timerTopicOf('jobs'), 'jobs']) await deleteTopic(topic)
+  }
+})
+
+test("a broker's idle movers start a job on time while each broker in turn is away", async () => {
+  const { world, admin, run, open } = await startCluster({ brokers: 3, properties: { 'default.replication.factor': '3' } })
+  await run(createQueue(admin, { name: 'jobs', jobDelays: true, partitions: 1 }))
+  const { client } = await open()
+  for (const away of world.brokerIds) {
+    await world.clock.advance(4 * suspendMs)
+    await world.stop(away)
+    await world.clock.advance(2 * suspendMs)
+    const value = `job ${away}`
+    await run(client.send('jobs', [{ value, delay: 3_000 }]))
+    const count = () => world.recordsOf(world.leaderOf('jobs', 0), 'jobs', 0).filter((it) => String(it.value) === value).length
+    await world.until(() => count() === 1, 3_500)
+    world.start(away)
+  }
+})
+
+test('a suspended feed gets the records of a transaction when it commits', async (t) => {
+  const { world, run, open, readAfter } = await start(t)
+  const { client } = await open()
+  const transaction = client.transaction(async ({ send }) => {
+    await send('in', [{ value: 'a', partition: 0 }])
+    await new Promise<void>((resolve) => world.clock.after(suspendMs, resolve))
+  })
+  assert.equal(await readAfter(suspendMs - promptMs), '')
+  await run(transaction)
+  assert.equal(await readAfter(promptMs), 'a')
+})
+
+test('suspended feeds fail when they lose the right to read', async (t) => {
+  const { world, run, admin, failures } = await start(t, { properties: authorizerProperties })
+  const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'DENY', operation: 'READ' } as const
+  await run(createAcls(admin, [{ ...entry, resourceType: 'TOPIC', patternType: 'LITERAL', resourceName: 'in' }]))
+  await world.clock.advance(2_000)
+  const codes = failures.splice(0).map((it) => (it as AdminError).code)
+  assert.deepEqual(codes, Array(partitions.length).fill('TOPIC_AUTHORIZATION_FAILED'))
 })
