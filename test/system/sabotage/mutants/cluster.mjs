@@ -83,8 +83,8 @@ export const clusterMutants = [
     edits: [
       {
         file: 'broker/replication/fetch-sessions.ts',
-        find: 'results.filter(({ isLeftOut }) => isLeftOut !== true).map(',
-        replace: 'results.map(',
+        find: 'if (isLeftOut !== true) partition.isUnread = false',
+        replace: 'partition.isUnread = false',
       },
     ],
     detectors: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
