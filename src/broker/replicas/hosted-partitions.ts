@@ -43,7 +43,7 @@ const probeRetryMs: Millis = 500
 export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
   readonly replica: PartitionReplicaOptions
-  /** A getter for the current image, which a snapshot may replace. */
+  /** A snapshot may replace its image. */
   readonly view: { readonly image: ClusterImage }
   readonly settings: TopicSettingsCache
   readonly directories: readonly LogDirectory[]
@@ -478,7 +478,7 @@ export class HostedPartitions {
   }
 
   private assignedState(topicId: Uuid, partition: number): PartitionImage | undefined {
-    const state = this.options.view.image.partition(topicId, partition)
+    const state = this.image.partition(topicId, partition)
     return state?.replicas.includes(this.options.brokerId) === true ? state : undefined
   }
 

@@ -8,7 +8,7 @@ import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/f
 import type { FetchedPartition } from './fetched-partition.ts'
 import { initialSessionEpoch, nextSessionEpoch, noSessionId } from './session-epochs.ts'
 
-type SessionPart = Required<Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'>>
+export type SessionPart = Required<Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'>>
 type TopicDraft = FetchRequestDraft['topics'][number]
 type ForgottenTopic = NonNullable<FetchRequestDraft['forgottenTopicsData']>[number]
 

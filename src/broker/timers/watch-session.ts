@@ -6,7 +6,8 @@ import { assert, unreachable } from '../../base/assert.ts'
 import { grouped } from '../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
+import type { FetchResponse } from '../../protocol/messages/fetch.ts'
+import type { SessionPart } from '../replication/client-fetch-session.ts'
 import { initialSessionEpoch, nextSessionEpoch, noSessionId } from '../replication/session-epochs.ts'
 
 export interface WatchedPosition extends TopicPartition {
@@ -15,8 +16,6 @@ export interface WatchedPosition extends TopicPartition {
   readonly currentLeaderEpoch: Epoch
   readonly lastFetchedEpoch: Epoch
 }
-
-export type SessionRequest = Required<Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'>>
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 
@@ -108,7 +107,7 @@ export class WatchSession {
   }
 
   /** Lists the changes since the last request. Null if nothing is left to watch. */
-  nextRequest(): SessionRequest | null {
+  nextRequest(): SessionPart | null {
     if (this.entries.size === 0) return null
     assert(!this.hasEnded, 'a session that has ended suspends no feed')
     const byTopic = (positions: Map<string, WatchedPosition>) => [...grouped([...positions.values()], (it) => it.topicId)]
