@@ -124,7 +124,6 @@ function perOperation(counts, processCount) {
   const names = new Set(counts.flatMap((it) => [...it.byFunction.keys()]))
   return {
     ...Object.fromEntries(fields.map((field) => [field, mean((it) => it[field])])),
-    windows: counts.map((it) => (processCount * it.instructions) / it.operations),
     byFunction: [...names].map((name) => [name, mean((it) => it.byFunction.get(name) ?? 0)]).sort((a, b) => b[1] - a[1]),
   }
 }
