@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: odradek
   annotations:
-    odradek.io/render: be8b00931fc0aaf0
+    odradek.io/render: 8d3ed020ba7855d7
 spec:
   serviceName: odradek-headless
   replicas: 3
