@@ -4,7 +4,7 @@ import { journalFileName } from '../../log/journal/files.ts'
 import { acceptJournalLoss } from '../../log/journal/replay.ts'
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { recoveryGaps } from '../../metadata/quorum-recovery.ts'
-import { leaderEpochAtByte } from '../../protocol/records/batch-header.ts'
+import { type BatchHeader, leaderEpochAtByte } from '../../protocol/records/batch-header.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { imageOf, restoreImage } from '../disk-image.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
@@ -24,6 +24,8 @@ export class DiskFaults {
   private readonly mayExit = new Set<NodeId>()
   private readonly context: BlackoutsContext
   private readonly damagedBatches: Buffer[] = []
+  /** The damaged batches whose leader epoch is higher than before. */
+  private readonly raisedBatches: Buffer[] = []
   private hasLied = false
   /** The bad node's log directory that needs `--allow-loss=journal:records`. */
   private refusedDirectory: string | null = null
@@ -39,10 +41,14 @@ export class DiskFaults {
 
   /** Whether the bad node's log still has a batch whose epoch a fault has raised beyond any that a recovery of the metadata explains. */
   hasImpossibleEpoch(partition: string, leaderEpoch: Epoch): boolean {
-    const { world, options } = this.context
-    if (options.badNode === null) return false
-    const batches = storedLogs(world.node(options.badNode)).flatMap(([name, log]) => (name === partition ? [...batchesIn(log)] : []))
-    return batches.some((it) => this.isDamaged(it) && it.readInt32BE(leaderEpochAtByte) > leaderEpoch + recoveryGaps.epochs)
+    const isImpossible = (batch: Buffer): boolean => batch.readInt32BE(leaderEpochAtByte) > leaderEpoch + recoveryGaps.epochs
+    return this.batchesOfBadNode(partition).some((it) => this.isDamaged(it) && isImpossible(it))
+  }
+
+  /** Whether the bad node's log ends with a batch whose epoch a fault has raised. No later batch then shows the damage. */
+  hasRaisedLastEpoch(partition: string): boolean {
+    const last = this.batchesOfBadNode(partition).at(-1)
+    return last !== undefined && this.raisedBatches.some((it) => it.equals(last))
   }
 
   /** A disk that lies can lose its journal, and the node then refuses to start. */
@@ -149,14 +155,14 @@ export class DiskFaults {
       const isTruncated = prng.chance(0.4)
       if (isTruncated) disk.fileAt(path)?.dropTail(prng.pick([batch.at, position]))
       else this.flipBit(disk, path, position)
-      this.damagedBatches.push(disk.readSmall(path).subarray(batch.at, batch.at + batch.header.sizeBytes))
+      this.onDamaged(disk, path, batch)
       const damage = isTruncated ? 'ends at' : `has a flipped bit in byte ${position - batch.at} of`
       onFault('damaged segment tails', `${path} ${damage} the batch with offset ${batch.header.baseOffset}`)
     }
   }
 
-  /** Sets a high bit in the leader epoch of a log's last batch. */
-  raiseLastEpoch(id: NodeId, partition: string): void {
+  /** Raises the leader epoch of a log's last batch by 256, or by 16 million if it is to be `impossible`. */
+  raiseLastEpoch(id: NodeId, partition: string, kind: 'unissued' | 'impossible'): void {
     const { world, onFault } = this.context
     const { disk, config } = world.node(id)
     const log = config.logDirs.map((it) => `${it}/${partition}`).find((it) => disk.exists(it))
@@ -164,9 +170,9 @@ export class DiskFaults {
     if (path === undefined) return
     const batch = [...intactBatches(disk.readSmall(path))].at(-1)
     if (batch === undefined) return
-    disk.fileAt(path)?.corrupt(batch.at + leaderEpochAtByte, Buffer.of(1))
-    this.damagedBatches.push(disk.readSmall(path).subarray(batch.at, batch.at + batch.header.sizeBytes))
-    onFault('impossible epochs', `${path} has a raised epoch in the batch with offset ${batch.header.baseOffset}`)
+    disk.fileAt(path)?.corrupt(batch.at + leaderEpochAtByte + (kind === 'impossible' ? 0 : 2), Buffer.of(1))
+    this.onDamaged(disk, path, batch)
+    onFault(`${kind} epochs`, `${path} has a raised epoch in the batch with offset ${batch.header.baseOffset}`)
   }
 
   /** Starts a node without its journals, as after an incomplete copy. Then stops it, and puts them back. */
@@ -197,6 +203,19 @@ export class DiskFaults {
       disk.syncDirectoryNow(from)
       this.context.onFault('moved partitions', `${name} moves from ${from} to ${to}`)
     }
+  }
+
+  private onDamaged(disk: MemoryDisk, path: string, { at, header }: { readonly at: number; readonly header: BatchHeader }): void {
+    const damaged = disk.readSmall(path).subarray(at, at + header.sizeBytes)
+    this.damagedBatches.push(damaged)
+    const isWhole = damaged.length === header.sizeBytes
+    if (isWhole && damaged.readInt32BE(leaderEpochAtByte) > header.leaderEpoch) this.raisedBatches.push(damaged)
+  }
+
+  private batchesOfBadNode(partition: string): readonly Buffer[] {
+    const { world, options } = this.context
+    if (options.badNode === null) return []
+    return storedLogs(world.node(options.badNode)).flatMap(([name, log]) => (name === partition ? [...batchesIn(log)] : []))
   }
 
   private flipBit(disk: MemoryDisk, path: string, position: number): void {

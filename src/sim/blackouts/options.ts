@@ -6,8 +6,8 @@ import { shuffled } from '../restores/context.ts'
 const faultsBefore = ['staleReplica', 'failedFsync', 'fullJournal', 'lyingDisk', 'durabilityChange'] as const
 const faultsAfter = ['journalTail', 'segmentTail', 'missingJournal', 'movedPartitions', 'durabilityChange'] as const
 export type FaultBefore = (typeof faultsBefore)[number]
-/** Only tests ask for `impossibleEpoch`. In a campaign, it is a rare result of `segmentTail`. */
-export type FaultAfter = (typeof faultsAfter)[number] | 'impossibleEpoch'
+/** Only tests ask for the two epochs. In a campaign, they are rare results of `segmentTail`. */
+export type FaultAfter = (typeof faultsAfter)[number] | 'unissuedEpoch' | 'impossibleEpoch'
 
 /** One power loss of all nodes. */
 export interface Blackout {

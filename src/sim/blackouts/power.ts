@@ -18,7 +18,7 @@ import type { SurvivalChecker } from './survival-checker.ts'
 const startMsMax: Millis = 15_000
 /** Beyond its wait, a new controller must fence the missing broker and collect the reports, and a follower must join the ISR. */
 const electionMsMax: Millis = 6_000
-const badDiskFaults: readonly string[] = ['lyingDisk', 'journalTail', 'segmentTail', 'impossibleEpoch']
+const badDiskFaults: readonly string[] = ['lyingDisk', 'journalTail', 'segmentTail', 'unissuedEpoch', 'impossibleEpoch']
 
 interface PowerDeps {
   readonly durability: Durability
@@ -135,7 +135,8 @@ export class Power {
     const { diskFaults } = this.deps
     if (faults.includes('journalTail')) diskFaults.damageJournals(id)
     if (faults.includes('segmentTail')) diskFaults.damageSegments(id)
-    if (faults.includes('impossibleEpoch')) diskFaults.raiseLastEpoch(id, 'kept-0')
+    if (faults.includes('unissuedEpoch')) diskFaults.raiseLastEpoch(id, 'kept-0', 'unissued')
+    if (faults.includes('impossibleEpoch')) diskFaults.raiseLastEpoch(id, 'kept-0', 'impossible')
   }
 
   private async restore(ids: readonly NodeId[]): Promise<void> {

@@ -61,6 +61,11 @@ const scenarios: Record<string, Scenario> = {
     blackouts: [{ before: ['durabilityChange'], after: ['durabilityChange'] }],
     outcomes: ['dynamic changes before a blackout', 'dynamic changes after a blackout'],
   },
+  'records that a shorter log with a corrupt epoch displaces are set aside': {
+    options: { startsDurable: false },
+    blackouts: [{ before: ['staleReplica'], after: ['unissuedEpoch'] }],
+    outcomes: ['unissued epochs', 'records set aside or left on a lost host'],
+  },
   'a restart does not trust the pages of a failed fsync': {
     options: { ...single, journalBytes: 0 },
     blackouts: [{ before: ['failedFsync', 'failedFsync', 'failedFsync'] }],

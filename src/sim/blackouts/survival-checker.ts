@@ -1,6 +1,6 @@
 import type { SetAsideEntry } from '../../admin/set-aside/list.ts'
 import { addTo } from '../../base/grouped.ts'
-import type { NodeId } from '../../base/units.ts'
+import { type NodeId, partitionName } from '../../base/units.ts'
 import { isStrayName, parsePartitionName } from '../../log/directory-names.ts'
 import { partitionMetadataName } from '../../log/options.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
@@ -39,7 +39,10 @@ export class SurvivalChecker {
   /** By record id: the nodes that had the record after the last power loss. */
   private holders = new Map<string, NodeId[]>()
   private acknowledged: readonly Write[] = []
-  /** Records whose only holder was away for longer than the controller waits, or cannot show their topic. They may be set aside. */
+  /**
+   * The records that may be set aside. Their only holder was away for longer than the controller waits. Or they are not durable, and their
+   * log cannot show its topic, or may lose the election to a log whose last epoch is corrupt.
+   */
   private readonly leftBehind = new Map<Write, NodeId>()
 
   constructor(context: BlackoutsContext, deps: CheckerDeps) {
@@ -58,9 +61,13 @@ export class SurvivalChecker {
     for (const node of world.nodes.keys()) for (const id of this.recordsOn(node, isReplica)) addTo(this.holders, id, node)
     this.acknowledged = topics.flatMap((it) => it.writes).filter((it) => it.offset !== null && !it.mayBeLost)
     const identified = new Set([...world.nodes.keys()].flatMap((node) => [...this.recordsOn(node, isReplicaWithTopicId)]))
+    // No checksum covers the epoch, and the same reports can come from intact logs, of which the longer one has diverged.
+    const withRaisedEpoch = topics.filter((it) => this.deps.diskFaults.hasRaisedLastEpoch(partitionName(it.topic, it.partition)))
+    const outranked = new Set(withRaisedEpoch.flatMap((it) => it.writes))
     for (const write of this.acknowledged) {
       const [holder] = this.holders.get(write.id) ?? []
-      if (holder !== undefined && !identified.has(write.id) && !this.isDurable(write)) this.leftBehind.set(write, holder)
+      const mayLoseElection = !identified.has(write.id) || outranked.has(write)
+      if (holder !== undefined && mayLoseElection && !this.isDurable(write)) this.leftBehind.set(write, holder)
       if (!this.cached.has(write.id) || this.holders.has(write.id) || this.isDurable(write)) continue
       write.mayBeLost = true
       count('unflushed records destroyed')
