@@ -29,7 +29,12 @@ const { BackupRun } = await load('admin/backup/run.js')
 const { verifyBackups } = await load('admin/backup/verify.js')
 const { readRecords } = await load('admin/records/read-records.js')
 
-const fixtures = { 1: readArchive(1, 'backup'), 2: readArchive(2, 'backup'), '2 of release 0.6.0': readArchive(2, 'backup-0.6.0') }
+const fixtures = {
+  1: readArchive(1, 'backup'),
+  2: readArchive(2, 'backup'),
+  '2 of release 0.6.0': readArchive(2, 'backup-0.6.0'),
+  '2 of release 0.7.0': readArchive(2, 'backup-0.7.0'),
+}
 
 /** Adds one note to the last backup. The fixtures lack their cluster, so the record does not come from a broker. */
 async function continueSeries(repository, note, options) {
@@ -113,7 +118,8 @@ for (const [format, stored] of Object.entries(fixtures)) {
     assert.deepEqual((await client.ask(1, 'describeAcls', { ...anyAcl, operation: 1, permissionType: 1 })).resources[0].acls, [acl])
     assert.deepEqual((await client.ask(1, 'describeClientQuotas', { components: [] })).entries, [quota])
 
-    assert.equal(/Not authenticated/.test(plan.warnings.join()), format !== '1')
+    const hasMacs = format === '2 of release 0.7.0'
+    assert.equal(/Not authenticated/.test(plan.warnings.join()), format !== '1' && !hasMacs)
     const next = (note, options) => world.run(continueSeries(new Repository(store, admin), note, options))
     const restore = async (name, key) => {
       const options = { passphrase: key, topics: [committed.topic], renames: new Map([[committed.topic, name]]) }
@@ -124,7 +130,7 @@ for (const [format, stored] of Object.entries(fixtures)) {
     const { id } = await next('third', { passphrase })
     assert.deepEqual(await restore('continued', passphrase), [...notes, 'third'])
     if (format === '1') return
-    assert.deepEqual((await world.run(verifyBackups(store, admin, { passphrase }))).authenticated, [id])
+    assert.deepEqual((await world.run(verifyBackups(store, admin, { passphrase }))).authenticated, hasMacs ? [...stored.ids, id] : [id])
     await assert.rejects(next('plain', { selection: [committed.topic] }), /location is encrypted/)
     await next('fourth', { passphrase: 'changed', isNewPassphrase: true, oldPassphrase: passphrase })
     assert.deepEqual(await restore('rewrapped', 'changed'), [...notes, 'third', 'fourth'])

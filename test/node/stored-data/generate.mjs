@@ -14,13 +14,14 @@ import { startDev } from './dev-cluster.mjs'
 import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
 import { historySettings, writeSetAside, writeTiered } from './histories.mjs'
 import { queueSettings, writeBackups, writeQueue } from './queues.mjs'
+import { exportFile, resourceSettings, writeResources } from './resources.mjs'
 import { writeSchemas } from './schemas.mjs'
 import { capture } from './simulated-storage.mjs'
 import { newSites, writeSites } from './sites.mjs'
 import { timerSettings, writeRecordedBackup, writeRemovedBroker, writeTimers } from './timers.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[1-6]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[1-7]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -189,6 +190,18 @@ async function queuesFixture(quorum) {
 async function timersFixture(quorum) {
   const world = new ClusterWorld(3, 1, timerSettings, { quorum })
   await world.startAll()
+  return stopWithTimers(world)
+}
+
+/** Also has the content of format version 6, with the brokers as movers. Node 3 is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function resourcesFixture(quorum) {
+  const world = new ClusterWorld(3, 1, resourceSettings, { quorum })
+  await world.startAll()
+  const written = await writeResources(load, world)
+  return { ...written, exportedFile: await exportFile(load, world), ...(await stopWithTimers(world)) }
+}
+
+async function stopWithTimers(world) {
   const jobs = await writeTimers(load, world)
   const backupId = await writeRecordedBackup(load, world)
   await writeRemovedBroker(load, world)
@@ -200,6 +213,6 @@ async function timersFixture(quorum) {
 
 const format = Number(formatArgument)
 const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
-const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture, timersFixture][format - 1]
+const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture, timersFixture, resourcesFixture][format - 1]
 writeArchive(format, 'zookeeper', await fixture('zookeeper'))
 writeArchive(format, 'kraft', await fixture('kraft'))

@@ -1,5 +1,5 @@
-// The delayed jobs, the paused queue and the cluster's records of format version 6. generate.mjs writes them with the released build, and
-// timers.test.mjs expects them.
+// The delayed jobs, the paused queue and the cluster's records of format versions 6 and 7. generate.mjs writes them with the released
+// build, and timers.test.mjs expects them.
 import { passphrase } from './backup.mjs'
 import { connect, queueSettings } from './queues.mjs'
 

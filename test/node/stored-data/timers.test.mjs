@@ -1,22 +1,18 @@
 // @tier integration
 // @needs only-cpu
-// @seconds 15
-// This build starts on the disks and znodes of format version 6, in the simulated cluster, and restores their backup. Its brokers move the
-// delayed jobs that the workers of that release have left.
+// @seconds 20
+// This build starts on the disks and znodes of format versions 6 and 7, in the simulated cluster, and restores their backups. Its brokers
+// move the delayed jobs that the workers of 0.6.0 and the brokers of 0.7.0 have left.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { load } from '../../rig/build.mjs'
 import { readArchive } from './archive.mjs'
-import { passphrase } from './backup.mjs'
 import { connect } from './queues.mjs'
-import { restore } from './simulated-storage.mjs'
+import { resourceSettings } from './resources.mjs'
+import { startFromBackup, startOnDisks } from './stored-cluster.mjs'
 import { activeQueue, backupLocation, jobPartition, pausedQueue, removedBroker, timerSettings } from './timers.mjs'
 
-const { ClusterWorld } = await load('sim/cluster-world.js')
-const { ZooKeeperClient } = await load('metadata/zookeeper/client/client.js')
 const { lastBackupAt } = await load('admin/backup/last-backup.js')
-const { planBackupRestore } = await load('admin/backup/restore-plan.js')
-const { runBackupRestore } = await load('admin/backup/restore.js')
 const { describeQueue } = await load('admin/queues/describe-queue.js')
 const { listDeadJobs } = await load('admin/queues/list-dead-jobs.js')
 const { setQueuePaused } = await load('admin/queues/pause-queue.js')
@@ -26,33 +22,16 @@ const { readRemovedBrokers } = await load('admin/removed-brokers.js')
 /** The time that a due job may take to start. */
 const lateMsMax = 3_000
 
-async function startOnDisks(stored, options) {
-  const world = new ClusterWorld(3, 2, timerSettings, options)
-  await world.clock.advance(stored.stoppedAt - world.clock.wall())
-  await restore(world, ZooKeeperClient, stored)
-  await world.startAll()
-  await world.clock.advance(2000)
-  return world
-}
-
-async function startFromBackup(stored, options) {
-  const world = new ClusterWorld(3, 2, timerSettings, options)
-  await world.clock.advance(stored.stoppedAt - world.clock.wall())
-  await restore(world, ZooKeeperClient, { znodes: [], disks: [], objects: stored.objects })
-  await world.startAll()
-  const [admin, store] = [world.admin(), world.bucket.open()]
-  const plan = await world.run(planBackupRestore(admin, store, { passphrase }))
-  assert.deepEqual((await world.run(runBackupRestore(admin, store, plan))).failed, [])
-  return world
-}
-
-for (const [quorum, source] of [
-  ['kraft', 'disks'],
-  ['zookeeper', 'disks'],
-  ['kraft', 'backup'],
+for (const [format, quorum, source] of [
+  [6, 'kraft', 'disks'],
+  [6, 'zookeeper', 'disks'],
+  [6, 'kraft', 'backup'],
+  [7, 'kraft', 'disks'],
+  [7, 'zookeeper', 'disks'],
+  [7, 'kraft', 'backup'],
 ]) {
-  describe(`the ${source} of a ${quorum} cluster of format version 6`, () => {
-    const stored = readArchive(6, quorum)
+  describe(`the ${source} of a ${quorum} cluster of format version ${format}`, () => {
+    const stored = readArchive(format, quorum)
     const errors = []
     const calls = []
     let world
@@ -83,7 +62,8 @@ for (const [quorum, source] of [
 
     before(async () => {
       const start = source === 'disks' ? startOnDisks : startFromBackup
-      world = await start(stored, { quorum, onLine: (line) => line.level === 'error' && errors.push(line) })
+      const settings = format === 6 ? timerSettings : resourceSettings
+      world = await start(stored, settings, { quorum, onLine: (line) => line.level === 'error' && errors.push(line) })
     })
 
     if (source === 'disks')
