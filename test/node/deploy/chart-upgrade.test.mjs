@@ -17,7 +17,8 @@ import { runAsAccount, withSecretsJob } from './secrets-job.mjs'
 import { usualValues } from './usual-values.mjs'
 
 const skip = without('kubernetes', 'helm') || needsHosts()
-const versions = ['0.5.0', '0.6.0']
+/** The first chart lacks the most values, so the integration tier renders it beside the newest. */
+const versions = runsAllVariants ? ['0.5.0', '0.6.0', '0.7.0'] : ['0.5.0', '0.7.0']
 const zoneLabel = 'topology.kubernetes.io/zone'
 
 for (const version of versions)

@@ -3,7 +3,8 @@
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 25
-// In release 0.6.0, workers move delayed jobs and copy failed ones. Brokers take over both tasks in an upgrade, and return them in a rollback.
+// Delayed and failed jobs wait during an upgrade and its rollback. The brokers of 0.7.0 move and copy them, as this build's do.
+// In release 0.6.0, workers have both tasks. Brokers take them over in an upgrade, and return them in a rollback.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'
@@ -17,10 +18,8 @@ import { startSteadyCluster } from '../../rig/steady-cluster.mjs'
 import { loadProperties } from '../../rig/steady-load.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
-const release = '0.6.0'
-const commit = releases[release]
 const attempts = 4
-/** Only the full tier has a mixed cluster and long waits. It takes two minutes. */
+/** Only the full tier has a mixed cluster and long waits. It takes two minutes for each release. */
 const { nodes, longWaitMs, delayMsMax, retryAfterMs } = runsAllVariants
   ? { nodes: 3, longWaitMs: 61_000, delayMsMax: 20_000, retryAfterMs: 2_000 }
   : { nodes: 1, longWaitMs: 5_000, delayMsMax: 4_000, retryAfterMs: 500 }
@@ -40,7 +39,8 @@ class Application {
   /** By place. */
   lastRuns = new Map()
 
-  constructor() {
+  constructor(release) {
+    this.release = release
     subscribe('odradek:client', (event) => {
       const run = event.type === 'job-settled' && event.confirmed && this.lastRuns.get(placeOf(event))
       if (run) run.isConfirmed = true
@@ -78,7 +78,7 @@ class Application {
 
   /** Resolves when a job that was delayed in this phase has run, and so have both releases' workers. */
   progress() {
-    const { jobs, phase } = this
+    const { jobs, phase, release } = this
     const hasRun = (worker) => jobs.some(({ runs }) => runs.some((it) => it.phase === phase && it.worker === worker))
     const hasMoved = () => jobs.some((it) => it.phase === phase && it.kind === 'postponed' && it.hasSucceeded)
     return until(`jobs run in phase ${phase}`, () => hasMoved() && hasRun(release) && hasRun('current'), patience)
@@ -100,7 +100,8 @@ function assertRuns(job, isDead) {
   }
 }
 
-test(`an upgrade from ${release} and its rollback lose no job, and start none early`, { skip: withoutHistory(commit) }, async (t) => {
+async function upgradeFrom(release, t) {
+  const commit = releases[release]
   const properties = {
     ...loadProperties,
     'share.coordinator.state.topic.num.partitions': 3,
@@ -109,7 +110,7 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
   }
   const cluster = await startSteadyCluster({ kinds: Array(nodes).fill(release), security: 'plaintext', properties })
   const cli = cliFor(cluster.bootstrap)
-  const application = new Application()
+  const application = new Application(release)
   const stop = new AbortController()
   const clients = []
   t.after(async () => {
@@ -155,7 +156,7 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
       await swap(node, 'odradek')
     }
     await sendSlowJobs()
-    // The older sender is the first to need this timer topic. After the rollback, only the newer worker can move its jobs.
+    // The older sender is the first to need this timer topic. After a rollback to 0.6.0, only the newer worker can move its jobs.
     await cli.ok(createCommand('added'))
     await application.work(newer, 'added')
     await application.send(older.client, 'added', ['plain'], () => longWaitMs)
@@ -197,4 +198,9 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
     t.diagnostic(cluster.logTails())
     throw error
   }
-})
+}
+
+for (const release of runsAllVariants ? ['0.6.0', '0.7.0'] : ['0.7.0'])
+  test(`an upgrade from ${release} and its rollback lose no job, and start none early`, { skip: withoutHistory(releases[release]) }, (t) =>
+    upgradeFrom(release, t),
+  )

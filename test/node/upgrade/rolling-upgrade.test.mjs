@@ -3,7 +3,7 @@
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 70
-// A cluster of each release becomes a cluster of this build, one node at a time and under load.
+// A cluster of each release becomes a cluster of this build, one node at a time and under load. One of the newest release also returns.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,6 +19,7 @@ import { waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { ask } from '../../rig/wire.mjs'
 
+const newestRelease = Object.keys(releases).at(-1)
 const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
 
 async function upgradeFeatures(node) {
@@ -116,6 +117,10 @@ async function upgradeFrom(release, t) {
     for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
     await assertTransactions(cluster, 'transactions')
     await load.progress()
+    if (release === newestRelease) {
+      for (const node of cluster.nodes) await swap(node, release)
+      await assertTransactions(cluster, 'returned-transactions')
+    }
     t.diagnostic(`${await load.verify()} acknowledged records`)
     for (const node of cluster.nodes)
       assert.doesNotMatch(node.logTail(Infinity), /\((metadata-conflict|records-set-aside|remote-segment-damaged|remote-history-\w+)\)/)
@@ -125,8 +130,8 @@ async function upgradeFrom(release, t) {
   }
 }
 
-/** Their upgrades take the same steps as that of 0.7.0. */
-const onlyInFullTier = ['0.3.0', '0.4.0', '0.5.0', '0.6.0']
+/** The upgrades from 0.1.0 and 0.7.0 together take all steps of theirs. */
+const onlyInFullTier = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']
 
 for (const [release, commit] of Object.entries(releases).filter(([it]) => runsAllVariants || !onlyInFullTier.includes(it)))
   test(`a rolling upgrade from ${release} loses nothing, and then has all features`, { skip: withoutHistory(commit) }, (t) =>

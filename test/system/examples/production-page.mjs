@@ -126,12 +126,27 @@ async function tryRollbackWithPausedQueue({ admin }) {
   await admin.run('odradek queue delete payouts --yes')
 }
 
+/** Release 0.7.0 states its keys in its archive. */
+async function tryRollbackWithNewerKey({ admin }) {
+  const key = 'odradek.transaction.abort.forgotten.enable'
+  await admin.run(`odradek config set --cluster ${key}=false`)
+  assert.match(await admin.fail('odradek deploy rollback --yes'), new RegExp(`lacks ${key}[^]*Nothing was changed`))
+  await admin.run(`odradek config delete --cluster ${key}`)
+}
+
+/** By old release: the page whose set-up its commands can follow, and a rollback that must be refused. */
+const oldReleases = {
+  '0.5.0': { setUpPage: byHand, tryRollback: tryRollbackWithPausedQueue },
+  '0.7.0': { setUpPage: deploy, tryRollback: tryRollbackWithNewerKey },
+}
+
 /** The old release sets the cluster up with its own commands. Needs h1 to h3. */
-export async function followUpgradePage(site, oldArchive, newArchive) {
+export async function followUpgradePage(site, oldArchive, newArchive, oldVersion) {
+  const { setUpPage, tryRollback } = oldReleases[oldVersion]
   const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
   await site.upload(oldArchive)
   await site.follow(deploy, 'Get the release')
-  await site.follow(byHand, 'Set up the cluster', { isOldRelease: true })
+  await site.follow(setUpPage, 'Set up the cluster', { isOldRelease: true })
   await site.upload(newArchive, 'new')
   await site.follow(upgrade, '1. Prepare')
   await site.addApplication()
@@ -139,7 +154,7 @@ export async function followUpgradePage(site, oldArchive, newArchive) {
   assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, '2. Replace each node')), [1, 1, 1])
   await assertRelease(site, newRelease)
   if (!runsAllVariants) return
-  await site.step('A rollback with a paused queue', () => tryRollbackWithPausedQueue(site))
+  await site.step('A refused rollback', () => tryRollback(site))
   for (const starts of [1, 0]) {
     assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, 'Go back')), [starts, starts, starts])
     await assertRelease(site, oldRelease)

@@ -7,17 +7,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { releasedArchive, releases, withoutHistory } from '../../rig/released.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsMachines, startMachines } from './machines.mjs'
 import { followUpgradePage } from './production-page.mjs'
 import { currentArchive, Site } from './production-site.mjs'
 
-const skip = needsMachines() ?? withoutHistory(releases['0.5.0'])
-
-test('apply upgrades a cluster that 0.5.0 set up', { skip, timeout: 1_200_000 }, async (t) => {
-  const site = new Site(t, await startMachines(3))
-  await site.shrinkOffsetsTopic()
-  await followUpgradePage(site, releasedArchive('0.5.0'), currentArchive())
-  for (const config of await site.onEach('cat /etc/odradek/server.properties'))
-    assert.doesNotMatch(config, /flush/, 'the durability has changed')
-  await site.assertStoredOnce()
-})
+for (const version of runsAllVariants ? ['0.5.0', '0.7.0'] : ['0.7.0']) {
+  const skip = needsMachines() ?? withoutHistory(releases[version])
+  test(`deploy upgrades a cluster that ${version} set up`, { skip, timeout: 1_200_000 }, async (t) => {
+    const site = new Site(t, await startMachines(3))
+    await site.shrinkOffsetsTopic()
+    await followUpgradePage(site, releasedArchive(version), currentArchive(), version)
+    for (const config of await site.onEach('cat /etc/odradek/server.properties'))
+      assert.deepEqual(
+        config.match(/^[^#\n]*flush.*/gm),
+        version === '0.5.0' ? null : ['log.flush.interval.messages=1'],
+        'the durability has changed',
+      )
+    await site.assertStoredOnce()
+  })
+}
