@@ -74,7 +74,10 @@ const keysAfter060 = [
 ]
 export const keysAfter050 = [...keysAfter060, 'odradek.log.journal.bytes', removedBrokersKey.name, timersKey, pausedKey]
 
-/** The releases that have an archive, but no `supportPath`. A test compares the entries with their builds. */
+/**
+ * The releases that have an archive, but no `supportPath`. A test compares the entries with their builds. A later release needs no entry:
+ * `deploy` reads its `supportPath`, and its own guard checks a return to it.
+ */
 export const releasedSupport = {
   '0.5.0': { features: supportedFeatures, queueControl: 0, keys: ownSupport.keys.filter((it) => !keysAfter050.includes(it)) },
   '0.6.0': { features: supportedFeatures, queueControl: 1, keys: ownSupport.keys.filter((it) => !keysAfter060.includes(it)) },
