@@ -92,7 +92,7 @@ export function readIntent(directory: string, kept: LocalParts | null, flags: Se
   const { nodes, settings, release = null } = description
   const exposed = description.version < 3 ? [] : allSettings(readDescription(path)).filter((it) => isPlainSecret(...it))
   const warnings = exposed.map(([name]) => `${path} has the secret ${name}. Before you commit it, run "odradek deploy --save".`)
-  if (description.version < 3 && nodes.every((it) => readFolderConfig(directory, it) === null)) {
+  if (lacksFolders(directory, description)) {
     const problem = `${directory} lacks the hosts' folders, which may have had settings. Use the complete directory, or run "odradek recover directory --from HOST".`
     // Only a plan shows the settings that the hosts would lose.
     if (kept === null) throw usageProblem(problem)
@@ -127,6 +127,11 @@ export function readIntent(directory: string, kept: LocalParts | null, flags: Se
     return folder?.initial ?? folder?.text ?? configOf(description, intent, node)
   }
   return { description, intent, local: { secrets: usedSecrets(directory, kept), folderEdits }, warnings, placeOf, initialConfigOf }
+}
+
+/** Before version 3, the hosts' folders hold a part of the settings. */
+export function lacksFolders(directory: string, { version, nodes }: ClusterDescription): boolean {
+  return version < 3 && nodes.every((it) => readFolderConfig(directory, it) === null)
 }
 
 function editsOf(

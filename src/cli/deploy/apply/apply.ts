@@ -1,4 +1,4 @@
-// `odradek deploy` (decision 0176): inspect, plan, check, ask, and then execute.
+// `odradek deploy` (decision 0176): check the input, inspect, plan, check, ask, and then execute.
 import { exitCodes } from '../../../node/exit-codes.ts'
 import { CommandError, type Context, interruptedError, usageError } from '../../cluster/context.ts'
 import { counted } from '../../cluster/output.ts'
@@ -11,7 +11,7 @@ import { checkPlan } from './checks.ts'
 import type { ApplyFlags } from './flags.ts'
 import { emptyPlan, printHistory, printPlan } from './display.ts'
 import { checkHosts, execute, refuse, type Run, writeDefaults, writeDirectory } from './execute.ts'
-import { checkSettings, type Goal, readGoal } from './goal.ts'
+import { checkInput, checkSettings, type Goal, readGoal } from './goal.ts'
 import { type Connect, type Host, HostError, type Session } from '../hosts/host.ts'
 import { Journal } from './journal.ts'
 import { type AppliedCluster, LiveCluster } from './live-cluster.ts'
@@ -55,6 +55,7 @@ export async function applyWith({ context, connect, openCluster }: ApplyDeps, gi
   const names = [...new Set([...nodes, ...removedNodes].map((it) => it.host))]
   const unknown = flags.host?.find((it) => !names.includes(it))
   if (unknown !== undefined) throw usageError(`${flags.cluster} has no host ${unknown}. Its hosts are ${names.join(', ')}.`)
+  await checkInput(flags, description)
   const opened: Host[] = []
   try {
     const { sessions, errors } = await inspectAll(connect, names, opened)

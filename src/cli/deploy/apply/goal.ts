@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { ownSupport } from '../../../admin/release-support.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import { readUserFile } from '../../../node/text-encoding.ts'
 import { CommandError } from '../../cluster/context.ts'
@@ -11,12 +12,22 @@ import { type Baseline, undone, undoOf } from '../history.ts'
 import { configName } from '../host-folder.ts'
 import { archiveName } from '../install-script.ts'
 import { appliedName } from '../installed-settings.ts'
-import { configOf, type Intent, readIntent, requestedValues, settingProblems, type StoredIntent, withFlags } from '../intent.ts'
+import {
+  configOf,
+  type Intent,
+  lacksFolders,
+  readIntent,
+  requestedValues,
+  settingProblems,
+  type StoredIntent,
+  withFlags,
+} from '../intent.ts'
+import { diffSettings } from '../merge-settings.ts'
 import { ownArchive } from '../program-files.ts'
 import type { ApplyFlags } from './flags.ts'
 import { type Archive, HostError, type Release, type Session } from '../hosts/host.ts'
 import type { Journal, JournalState } from './journal.ts'
-import { archiveOf } from '../hosts/packed-release.ts'
+import { archiveOf, supportOf } from '../hosts/packed-release.ts'
 import { holds, isNewer } from './plan.ts'
 
 export interface Goal {
@@ -34,12 +45,38 @@ export interface Goal {
   readonly warnings: readonly string[]
 }
 
+/**
+ * Refuses the mistakes that the flags and the directory show without a host. A misspelled name counts only if the flags change it, because
+ * the hosts may already have one that the directory has.
+ * @throws StartProblem
+ */
+export async function checkInput(flags: ApplyFlags, description: ClusterDescription): Promise<void> {
+  // These two work from the hosts' journal, also if the directory has an invalid setting.
+  if (flags.rollback === true || flags.history === true) return
+  const unknownNames = [...requestedValues(flags).keys()].filter((it) => !ownSupport.keys.includes(it))
+  const given = flags.archive === undefined ? null : await readArchive(flags.archive)
+  if (lacksFolders(flags.cluster, description)) return
+  const stored = readIntent(flags.cluster, null, flags)
+  const { intent } = withFlags(description, stored.intent, flags)
+  // An edit on a host can replace an invalid value, or add a required one.
+  if (flags.keepEdits === true) return
+  // A newer release can have a key that this program takes for a typing mistake.
+  const archive = unknownNames.length === 0 ? null : (given ?? (await readStoredArchive(flags)))
+  const releaseKeys = archive === null ? [] : (await supportOf(archive)).keys
+  const before = new Map(description.nodes.map((it) => [it.host, configOf(stored.description, stored.intent, it)]))
+  const changedOn = (host: string, config: string): string[] =>
+    diffSettings(before.get(host) ?? '', config)
+      .map((it) => it.name)
+      .filter((it) => !releaseKeys.includes(it))
+  checkSettings(flags, { stored, intent }, changedOn)
+}
+
 /** `journal` is null for a command that contacts no host. */
 export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessions: readonly Session[]): Promise<Goal> {
   const stored = readIntent(flags.cluster, journal?.state.local ?? null, flags)
   const { description } = stored
-  const path = join(flags.cluster, adminFolderName, archiveName)
-  const storedArchive = existsSync(path) ? await readArchive(path) : null
+  const path = storedArchivePath(flags)
+  const storedArchive = await readStoredArchive(flags)
   const given = flags.archive === undefined ? null : await readArchive(flags.archive)
   if (given === null && flags.rollback !== true)
     checkReleaseName(stored.intent.release, [storedArchive, journal?.state.intent?.release, ...sessions.map((it) => it.state.release)])
@@ -92,7 +129,7 @@ export function baselineOf(
 /** Returns the warnings about the settings that `changedOn` names. @throws StartProblem */
 export function checkSettings(
   flags: ApplyFlags,
-  { stored, intent }: Goal,
+  { stored, intent }: Pick<Goal, 'stored' | 'intent'>,
   changedOn: (host: string, config: string) => string[],
 ): string[] {
   const given = requestedValues(flags)
@@ -121,6 +158,15 @@ function withRelease(intent: Intent, release: Release | null): Intent {
 
 function readArchive(path: string): Promise<Archive> {
   return archiveOf(readUserFile(path, 'the release archive'), path)
+}
+
+function storedArchivePath({ cluster }: ApplyFlags): string {
+  return join(cluster, adminFolderName, archiveName)
+}
+
+async function readStoredArchive(flags: ApplyFlags): Promise<Archive | null> {
+  const path = storedArchivePath(flags)
+  return existsSync(path) ? await readArchive(path) : null
 }
 
 async function findArchive({ cluster }: ApplyFlags, release: Release, sessions: readonly Session[]): Promise<Archive> {

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { AclBinding } from '../../../admin/acl-bindings.ts'
 import { adminGroup } from '../../../admin/resources/admin-group.ts'
+import { type Support, supportPath } from '../../../admin/release-support.ts'
 import { lossOf } from '../../../admin/loss/record-loss.ts'
 import type { ClusterDefaults } from '../../../admin/broker-settings.ts'
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
@@ -35,10 +36,14 @@ const [crashAfterMs, restartAfterMs] = [600, 5_000]
 const runMsMax = 600_000
 const killed = new Error('killed')
 
-export function archive(version: string): string {
+export function archive(version: string, support?: Support): string {
   const name = `odradek-${version}`
   mkdirSync(join(root, name, 'bin'), { recursive: true })
   writeFileSync(join(root, name, 'bin/odradek'), version)
+  if (support !== undefined) {
+    mkdirSync(dirname(join(root, name, supportPath)), { recursive: true })
+    writeFileSync(join(root, name, supportPath), JSON.stringify(support))
+  }
   execFileSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd: root })
   return join(root, `${name}.tar.gz`)
 }

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { test } from 'node:test'
+import { ownSupport } from '../../../admin/release-support.ts'
 import { readCluster, writeHostFolder } from '../cluster-directory.ts'
 import { restoreNode, retireNode } from '../removed-nodes.ts'
-import { World } from './model-fixture.test.ts'
+import { archive, World } from './model-fixture.test.ts'
 
 test('a readmitted broker is started although the cluster does not list it', async () => {
   const world = new World(5)
@@ -75,4 +76,21 @@ test('the plan is printed even if no host responds', async () => {
   world.node(1).isReachable = false
   assert.equal(await world.apply(), 'failed')
   assert.match(world.output, /^h1: not reached\nCould not reach h1/m)
+})
+
+test('a key of the target release is not refused as a typing mistake', async () => {
+  const name = 'log.retention.hour'
+  const newer = archive('2.0.0', { ...ownSupport, keys: [...ownSupport.keys, name] })
+  const world = new World(1)
+  assert.equal(await world.apply({ archive: newer, set: [`${name}=1`], dryRun: true }), 'ok', world.output)
+  assert.equal(await world.apply({ archive: newer, save: true }), 'ok', world.output)
+  assert.equal(await world.apply({ set: [`${name}=1`] }), 'ok', world.output)
+})
+
+test("a checkout's unresolved secrets do not make its settings invalid", async () => {
+  const world = new World(1, false)
+  const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_ops="s3cret";'
+  const set = ['listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN', `listener.name.client.plain.sasl.jaas.config=${login}`]
+  assert.equal(await world.apply({ set }), 'ok', world.output)
+  assert.equal(await world.apply({ cluster: world.checkout() }), 'ok', world.output)
 })
