@@ -21,8 +21,15 @@ export interface ClusterFlags {
   readonly allowLoss?: AllowLoss
 }
 
-/** Runs a command's action, reports its error and sets the exit status: the number that `work` returns, or 0. */
-export type Run = (command: Command, work: (context: Context) => Promise<number | void>) => Promise<void>
+/**
+ * Runs a command's action, reports its error and sets the exit status: the number that `work` returns, or 0.
+ * `checkInput` runs before the logins of `--ssh`, so it must not use the context's client.
+ */
+export type Run = (
+  command: Command,
+  work: (context: Context) => Promise<number | void>,
+  checkInput?: (context: Context) => Promise<unknown>,
+) => Promise<void>
 
 export const defaultBootstrap: readonly Endpoint[] = [{ host: '127.0.0.1', port: defaultPort }]
 export const timeoutMsDefault: Millis = 15_000

@@ -28,9 +28,9 @@ import { addFeatureCommands } from './feature.ts'
 import { addUserCommands } from './user.ts'
 
 export function runOn(terminal: Terminal): Run {
-  return async (command, work) => {
+  return async (command, work, checkInput) => {
     const { runCommand } = await import('./run.ts')
-    terminal.exit(await runCommand(terminal, command.opts(), work))
+    terminal.exit(await runCommand(terminal, command.opts(), work, checkInput))
   }
 }
 

@@ -1,8 +1,10 @@
 // Runs `odradek apply`: loads the files, plans, prints the plan, checks the consent and executes.
 import type { AllowLoss } from '../../admin/loss/consent.ts'
 import { executePlan, namedLosses, planResources, type ResourcePlan } from '../../admin/resources/apply.ts'
+import type { Resources } from '../../admin/resources/declared.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { readDescriptionIn } from '../deploy/cluster-directory.ts'
+import type { ClusterDescription } from '../deploy/description.ts'
 import { checkConsent } from './confirm-loss.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { checkClusterId } from './deployment.ts'
@@ -20,16 +22,27 @@ interface FileFlags extends SourceFlags {
   readonly skipPasswords?: boolean
 }
 
+export interface ApplyInput {
+  readonly resources: Resources
+  /** Null without `--cluster`. */
+  readonly description: ClusterDescription | null
+}
+
 const driftRemains = 'The cluster may differ from the file: see the lines with "?".'
 
-export async function applyFile(context: Context, flags: FileFlags): Promise<void> {
-  const { client } = context
-  const { dryRun = false, exitCode = false, allowLoss = false, resetPasswords = false, skipPasswords = false } = flags
-  const options = { dryRun, allowLoss, allowDowntime: flags.allowDowntime, resetPasswords, skipPasswords }
-  if (exitCode && !dryRun) throw usageError('--exit-code needs --dry-run.')
-  const throwLines = lineThrower(context)
+/** Refuses the mistakes that need no cluster. */
+export async function readInput(context: Context, flags: FileFlags): Promise<ApplyInput> {
+  if (flags.exitCode === true && flags.dryRun !== true) throw usageError('--exit-code needs --dry-run.')
   const resources = await loadFiles(context, flags)
-  if (flags.cluster !== undefined) await checkClusterId(context, { cluster: flags.cluster }, readDescriptionIn(flags.cluster))
+  return { resources, description: flags.cluster === undefined ? null : readDescriptionIn(flags.cluster) }
+}
+
+export async function applyFile(context: Context, flags: FileFlags, { resources, description }: ApplyInput): Promise<void> {
+  const { client } = context
+  const { dryRun = false, allowLoss = false, resetPasswords = false, skipPasswords = false } = flags
+  const options = { dryRun, allowLoss, allowDowntime: flags.allowDowntime, resetPasswords, skipPasswords }
+  const throwLines = lineThrower(context)
+  if (flags.cluster !== undefined && description !== null) await checkClusterId(context, { cluster: flags.cluster }, description)
   const plan = await planResources(client, resources, options).catch(throwLines)
   await printPlan(context, { ...plan, warnings: [...plan.warnings, ...checkOwners(context, flags.cluster, plan)] })
   // The advice precedes a refusal of the loss, so that one more run is enough.

@@ -2,7 +2,9 @@
 import { addAbortSignal } from 'node:stream'
 import type { Resources } from '../../admin/resources/declared.ts'
 import { loadResourceFiles } from '../../admin/resources/file/load.ts'
+import { creationProblem } from '../../admin/resources/internal-names.ts'
 import { reviewResources } from '../../admin/resources/review.ts'
+import { placed } from '../../admin/resources/step.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { type Context, interruptedError, usageError } from './context.ts'
@@ -18,7 +20,14 @@ const notChecked = "passwords, the ranges of settings, your rights, and the effe
 export async function loadFiles(context: Context, { file, dryRun = false }: SourceFlags): Promise<Resources> {
   if (file.includes('-') && !dryRun && context.flags.yes !== true)
     throw usageError('Standard input holds the file, so pass --yes or --dry-run.')
-  return (await read(context, file)).resources
+  const { resources } = await read(context, file)
+  // The plan refuses an internal topic whether or not it exists. The other problems of a review depend on what the cluster has stored.
+  const problems = [...(resources.topics ?? []), ...(resources.queues ?? [])].flatMap((it) => {
+    const problem = creationProblem(it)
+    return problem === null ? [] : placed(it, problem)
+  })
+  if (problems.length > 0) throw usageProblem(problems)
+  return resources
 }
 
 /** `apply --check` */

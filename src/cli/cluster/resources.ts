@@ -2,6 +2,8 @@
 import { type Command, Option } from 'commander'
 import { listOption } from '../option-parsers.ts'
 import { allowLossOption, anyLossOption, clusterCommand, dryRunOption, maybeUseClientConfig, type Run, yesOption } from './command.ts'
+import type { Context } from './context.ts'
+import type { ApplyInput } from './resource-actions.ts'
 
 const actions = () => import('./resource-actions.ts')
 
@@ -23,8 +25,15 @@ export function addApplyCommand(program: Command, run: Run): void {
     .action(({ check = false }: { check?: boolean }, command: Command) => {
       if (check) return runCheck(command, run)
       maybeUseClientConfig(command)
-      return run(command, async (context) => (await actions()).applyFile(context, command.opts()))
+      return runApply(command, run)
     })
+}
+
+/** The files are read only once, because one of them can be standard input. */
+function runApply(command: Command, run: Run): Promise<void> {
+  let input: Promise<ApplyInput> | undefined
+  const read = (context: Context) => (input ??= actions().then((it) => it.readInput(context, command.opts())))
+  return run(command, async (context) => (await actions()).applyFile(context, command.opts(), await read(context)), read)
 }
 
 /** A CI job may set the connection's variables for all of its steps, and have the files that they name only in some. */

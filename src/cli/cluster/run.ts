@@ -13,6 +13,7 @@ export async function runCommand(
   terminal: Terminal,
   flags: ClusterFlags,
   work: (context: Context) => Promise<number | void>,
+  checkInput?: (context: Context) => Promise<unknown>,
 ): Promise<number> {
   const abort = new AbortController()
   const output: { error: NodeJS.ErrnoException | null } = { error: null }
@@ -33,8 +34,11 @@ export async function runCommand(
   try {
     const context = await openContext(terminal, flags, abort.signal, warn)
     const { ssh } = flags
-    const running = ssh ? import('../deploy/hosts/relay.ts').then((it) => it.throughSsh(context, ssh.split(','), work)) : work(context)
-    status = (await running.finally(() => context.close())) ?? exitCodes.ok
+    const run = async (): Promise<number | void> => {
+      await checkInput?.(context)
+      return ssh ? (await import('../deploy/hosts/relay.ts')).throughSsh(context, ssh.split(','), work) : work(context)
+    }
+    status = (await run().finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {
     if (!hasCode(error, 'CANCELLED')) return fail(error instanceof StartProblem ? error.lines : [messageOf(error, flags)], statusOf(error))

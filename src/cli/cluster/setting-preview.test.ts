@@ -30,8 +30,11 @@ import { configsOutput } from '../kafka-tools/configs.ts'
 import { applyOnPods } from '../kubernetes/setup-apply.ts'
 import { remove, set } from './config-actions.ts'
 import { Context } from './context.ts'
-import { applyFile } from './resource-actions.ts'
+import { applyFile, readInput } from './resource-actions.ts'
 import { alter } from './topic-actions.ts'
+
+const applying = (flags: Parameters<typeof readInput>[1]) => async (context: Context) =>
+  applyFile(context, flags, await readInput(context, flags))
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-preview-'))
 after(() => rmSync(root, { recursive: true }))
@@ -138,7 +141,7 @@ test('the file, the commands, the HTTP API and the hosts show the same findings'
     writeFileSync(file, JSON.stringify(declared))
     const resources = await loadResources(declared)
     const shown: Record<string, readonly string[] | null> = {
-      apply: await warningsOf((it) => applyFile(it, { file: [file], dryRun })),
+      apply: await warningsOf(applying({ file: [file], dryRun })),
       'Node API': (await world.run(apply(client, declared, { dryRun }))).warnings,
       Job: await warningsOf((it) => applyOnPods(it, {}, resources, { pods: 3, defaultReplicationFactor: 1, wait: 2_000 })),
       'config set': await warningsOf((it) => set(it, texts, { ...target, dryRun })),
@@ -173,9 +176,9 @@ test('a file that stops writes is refused with status 1 unless that is allowed, 
   writeFileSync(lossy, JSON.stringify(both))
   const resources = await loadResources(declared)
   assert.ok(await accepts('t'))
-  assert.match(await command((it) => applyFile(it, { file: [file] })), /--allow-downtime.*Failed with 1: This plan stops writes/s)
-  assert.match(await command((it) => applyFile(it, { file: [lossy] })), /--allow-downtime.*Failed with 1: .*--allow-loss/s)
-  assert.doesNotMatch(await command((it) => applyFile(it, { file: [file], dryRun: true })), /Failed/)
+  assert.match(await command(applying({ file: [file] })), /--allow-downtime.*Failed with 1: This plan stops writes/s)
+  assert.match(await command(applying({ file: [lossy] })), /--allow-downtime.*Failed with 1: .*--allow-loss/s)
+  assert.doesNotMatch(await command(applying({ file: [file], dryRun: true })), /Failed/)
   assert.match(
     await command((it) => applyOnPods(it, {}, resources, { pods: 3, defaultReplicationFactor: 1, wait: 2_000 })),
     /Failed with 1: Writes/,
@@ -185,9 +188,9 @@ test('a file that stops writes is refused with status 1 unless that is allowed, 
   assert.match(await command((it) => set(it, [`${minIsr}=3`], { topic: 't', dryRun: false }), 'n'), /Stop these writes\?.*Not confirmed/s)
   assert.ok(await accepts('t'))
 
-  assert.doesNotMatch(await command((it) => applyFile(it, { file: [file], allowDowntime: true })), /Failed/)
+  assert.doesNotMatch(await command(applying({ file: [file], allowDowntime: true })), /Failed/)
   assert.equal(await accepts('t'), false)
-  assert.doesNotMatch(await command((it) => applyFile(it, { file: [file] })), /Warning|Failed/)
+  assert.doesNotMatch(await command(applying({ file: [file] })), /Warning|Failed/)
   await change(minIsrOf('t', 2))
   await world.run(apply(client, declared, { allowDowntime: true }))
   assert.equal(await accepts('t'), false)
