@@ -3,9 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
+import { standInId } from '../../network/client/stand-in-ids.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { networkTo } from '../../sim/client/other-brokers.ts'
 import { startCluster } from '../fixture.test.ts'
+import { commitOffsets } from './offsets.ts'
 
 const properties = { 'group.initial.rebalance.delay.ms': '0' }
 const subscription = { group: 'g', groupProtocol: 'classic', topics: ['a', 'b'] } as const
@@ -58,3 +61,55 @@ test('during an upgrade, a view that has a topic id returns to a broker that giv
   for (let left = world.nodes.size; left > 0; left -= 1) await run(view.refresh())
   assert.equal(view.topic('a')?.id, world.image().topics.byName('a')?.id)
 })
+
+/** A member without topic ids reads two records. The topic is then recreated with `values`, and the group has `offset` for it. */
+async function readAfterRecreation(options: { offset: number; values: readonly string[]; exactlyOnce: boolean }) {
+  const { world, open, run, until, admin, createTopic, deleteTopic } = await startCluster({ properties })
+  await createTopic('a')
+  const [{ client, host, events }, other] = [await open({ profile: 'redpanda' }), await open()]
+  const send = (values: readonly string[]) =>
+    run(
+      other.client.send(
+        'a',
+        values.map((value) => ({ value })),
+      ),
+    )
+  const handled: string[] = []
+  const sessionTimeoutMs = 6_000
+  const consumer = client.consume(
+    { group: 'g', topics: ['a'], sessionTimeout: sessionTimeoutMs, exactlyOnce: options.exactlyOnce },
+    ({ value }) => {
+      handled.push(String(value))
+    },
+  )
+  await send(['old 0', 'old 1'])
+  await until(() => events.some((it) => it.type === 'committed' && it.offsets[0]?.offset === 2))
+  await deleteTopic('a')
+  await until(() => consumer.status().partitions.length === 0)
+  // Odradek removes a deleted topic's offsets, so the test commits one. That needs a group without members.
+  host.freeze()
+  await world.clock.advance(2 * sessionTimeoutMs)
+  await createTopic('a')
+  // In Kafka 2.8, both topics have epoch 0, so the epoch reveals nothing.
+  const leaderEpoch = world.image().topics.byName('a')?.partitions[0]?.leaderEpoch ?? assert.fail()
+  const member = { groupId: 'g', memberId: '', memberEpoch: -1 }
+  const offsets = [{ topic: 'a', topicId: standInId(null, 'a'), partition: 0, offset: options.offset, leaderEpoch }]
+  assert.deepEqual(await run(commitOffsets(new ClusterView(admin), member, offsets)), [ErrorCode.NONE])
+  await send(options.values)
+  host.thaw()
+  await until(() => handled.at(-1) === options.values.at(-1))
+  return { handled: handled.slice(2), wasReported: events.some((it) => it.type === 'position-reset') }
+}
+
+for (const exactlyOnce of [false, true]) {
+  const values = ['new 0', 'new 1', 'new 2', 'new 3']
+
+  // Kafka checks that a commit's topic exists before it locks the group, so a commit during the deletion can remain.
+  test(`without topic ids, a member's commit that outlives its topic skips no record (exactlyOnce: ${exactlyOnce})`, async () => {
+    assert.deepEqual(await readAfterRecreation({ offset: 2, values, exactlyOnce }), { handled: values, wasReported: true })
+  })
+
+  test(`without topic ids, another member's commit in a recreated topic counts (exactlyOnce: ${exactlyOnce})`, async () => {
+    assert.deepEqual(await readAfterRecreation({ offset: 1, values, exactlyOnce }), { handled: values.slice(1), wasReported: false })
+  })
+}

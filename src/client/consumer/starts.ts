@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
-import { type Millis, partitionName } from '../../base/units.ts'
+import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import { brokerError, check, hasCode } from '../../network/client/admin-error.ts'
 import { startNoteOf, isOfDeletedTopic } from '../../network/client/offset-origin.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
@@ -8,6 +8,7 @@ import { compareSample, readSample } from '../records/log-sample.ts'
 import { type Position, resolvePosition } from '../records/positions.ts'
 import { ReadEpochs } from '../../network/client/read-epochs.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import type { Reporter } from '../events.ts'
 import type { AddedPartitions } from './added-partitions.ts'
 import { type Committed, fetchOffsets } from './offsets.ts'
@@ -23,6 +24,15 @@ interface Known extends Start {
   readonly isInitial?: boolean
 }
 
+/** This consumer's latest commit in a partition whose topic has no real id. */
+interface OwnCommit {
+  readonly topicId: string
+  readonly clusterId: string | null
+  readonly offset: Offset
+  /** Identifies the log to which the offset belongs. */
+  readonly sample: BatchHeader
+}
+
 const addedCheckMs: Millis = 5_000
 
 /**
@@ -34,8 +44,9 @@ export class Starts {
   private readonly view: ClusterView
   private readonly reporter: Reporter
   private readonly wakeup: Wakeup
-  /** By partition name. */
+  /** These two are keyed by partition name. */
   private readonly known = new Map<string, Known>()
+  private readonly ownCommits = new Map<string, OwnCommit>()
   private readonly resolving = new Set<string>()
   /** Null unless the consumer has a group and `from: 'end'`. */
   private readonly added: AddedPartitions | null
@@ -74,6 +85,15 @@ export class Starts {
 
   remember({ topic, partition, topicId }: AssignedPartition, start: Start, clusterId = this.view.clusterId): void {
     this.known.set(partitionName(topic, partition), { ...start, topicId, clusterId })
+  }
+
+  onCommitted(runner: PartitionRunner): void {
+    const { topicId, committed: offset } = runner
+    const { sample } = runner.epochs
+    const name = partitionName(runner.topic, runner.partition)
+    this.remember(runner, { offset })
+    if (sample) this.ownCommits.set(name, { topicId, clusterId: this.view.clusterId, offset, sample })
+    else this.ownCommits.delete(name)
   }
 
   /** Calls `onStart` for each runner that is still new when its start is known. Never rejects. */
@@ -121,6 +141,10 @@ export class Starts {
     }
     const epochs = new ReadEpochs()
     epochs.onBatch(leaderEpoch, offset)
+    // Kafka can keep a commit that arrives while it deletes the topic, and without ids, a commit cannot name its topic. A lagging broker
+    // can look like a recreation, so the first fetch decides by the sample whether the offset belongs to this log.
+    const own = this.ownCommits.get(partitionName(topic, partition))
+    if (own?.offset === offset && own.topicId !== topicId && own.clusterId === origin.clusterId) epochs.sample = own.sample
     return { offset, epochs, isCommitted: true, startNote: startNoteOf(metadata, origin) }
   }
 
