@@ -56,6 +56,14 @@ export function bindAdvice(code: string | undefined, key: string, address: strin
   }
 }
 
+/** The unit's sandbox makes a directory read-only if it was missing from its mounted disk when the service started. */
+export function readOnlyAdvice(path: string): string {
+  return (
+    `${path} is on a read-only file system (EROFS). Check its disk and its mount. ` +
+    'Under systemd, check that ReadWritePaths= names the directory, and restart the service.'
+  )
+}
+
 function diskAdvice(error: DiskError): string {
   switch (error.code) {
     case 'EAGAIN':
@@ -64,8 +72,9 @@ function diskAdvice(error: DiskError): string {
       return `The disk that holds ${error.path} is full. Free disk space and restart the node. No acknowledged data was lost.`
     case 'EACCES':
     case 'EPERM':
-    case 'EROFS':
       return `This user cannot write to ${error.path} (${error.code}). Fix its permissions (if root formatted the directory, with chown -R), or change 'log.dirs'.`
+    case 'EROFS':
+      return readOnlyAdvice(error.path)
     case 'EMFILE':
     case 'ENFILE':
       return `Too many open files (${error.code}). Raise the limit (ulimit -n) and restart the node.`

@@ -5,6 +5,7 @@ import { burstPartitionsMin } from '../broker/context/broker-options.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { readOnlyAdvice } from './failures.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
 
 const lockName = '.lock'
@@ -106,6 +107,7 @@ export function lockDirectories(lock: (path: string) => void, config: Pick<Serve
       lock(join(directory, lockName))
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
+      if (error.code === 'EROFS') throw new StartProblem(exitCodes.directory, readOnlyAdvice(directory))
       throw new StartProblem(
         exitCodes.directory,
         error.code === 'EAGAIN'

@@ -10,6 +10,7 @@ import { decodeRecord } from '../metadata/record-frame.ts'
 import { readBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { StartProblem } from './exit-codes.ts'
+import { failureOf } from './failures.ts'
 import { checkDirectories, isLargeCleanStart, lockDirectories, lockExistingDirectories, lockWorkingDirectories } from './log-directories.ts'
 import { systemPorts } from './system/ports.ts'
 import { readProperties } from './properties-file.ts'
@@ -204,6 +205,18 @@ test('a directory on a failed disk is skipped, unless it holds the metadata log'
   lockWorkingDirectories(works, config)
   dead = first
   assert.match(problem(() => lockWorkingDirectories(works, config)).message, /cannot be locked/)
+})
+
+test('a read-only directory is explained by its mount and the unit, not by its owner', () => {
+  const error = new DiskError('EROFS', '/disk2/odradek/.lock', 'open')
+  const lock = (): never => {
+    throw error
+  }
+  const ofLock = problem(() => lockDirectories(lock, { logDirs: [], metadataLogDir: '/disk2/odradek' }))
+  for (const { message, exitCode } of [ofLock, failureOf(error)]) {
+    assert.match(message, /^\/disk2\/odradek\S* is on a read-only file system.*ReadWritePaths=.*restart the service/)
+    assert.equal(exitCode, 70)
+  }
 })
 
 test('a start counts as a large clean start with 200 partitions and a clean shutdown of every log directory', (t) => {
