@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { DiskError } from '../../base/ports.ts'
+import { DiskError, type Log } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { silentLog, FixedClock } from '../../sim/log-world.ts'
@@ -74,6 +74,17 @@ describe('shutdown markers', () => {
     broken.onFailure(new DiskError('EIO', 'data/t-0', 'sync'))
     await broken.markRunning(13)
     assert.deepEqual(await world.found(), [false, -1])
+  })
+
+  test('ask for a reboot if they cannot be deleted after an I/O error, because only a reboot invalidates them', async () => {
+    const { disk } = new World()
+    const lines: string[] = []
+    const log: Log = { write: (_level, event, message) => void lines.push(`${event}: ${message}`) }
+    const markers = new ShutdownMarkers({ clock: new FixedClock(), disk, log }, 'data')
+    await markers.markRunning(12)
+    disk.fault = () => 'EROFS'
+    markers.onFailure(new DiskError('EROFS', 'data/t-0', 'sync'))
+    assert.match(lines.join('\n'), /^running-mark-stays: .*Reboot/m)
   })
 
   test('do not report the latest epoch if they could not be written or are malformed', async () => {

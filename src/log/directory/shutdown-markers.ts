@@ -124,7 +124,8 @@ export class ShutdownMarkers {
       this.ports.disk.remove(this.runningPath)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.ports.log.write('error', 'running-mark-stays', `Cannot delete ${this.runningPath}: ${error.message}`)
+      const remedy = 'Reboot the host before this broker uses the disk again, or it may not notice lost writes.'
+      this.ports.log.write('error', 'running-mark-stays', `Cannot delete ${this.runningPath}: ${error.message}. ${remedy}`)
     }
   }
 }
