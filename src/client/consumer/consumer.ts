@@ -466,7 +466,7 @@ export class Consumer {
   }
 
   private onCommitted(runners: readonly PartitionRunner[]): void {
-    for (const it of runners) if (it.state !== 'lost') this.starts.onCommitted(it)
+    for (const it of runners) this.starts.onCommitted(it)
     this.wakeup.notify()
   }
 

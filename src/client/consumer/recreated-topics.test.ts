@@ -1,14 +1,18 @@
 // Topics that change while a classic member or its view cannot see the change at once.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
+import { Connections } from '../../network/client/connections.ts'
 import { standInId } from '../../network/client/stand-in-ids.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { networkTo } from '../../sim/client/other-brokers.ts'
 import { startCluster } from '../fixture.test.ts'
 import { commitOffsets } from './offsets.ts'
+import type { PartitionRunner } from './partition-runner.ts'
+import { Starts } from './starts.ts'
+import type { ConsumerOptions } from './types.ts'
 
 const properties = { 'group.initial.rebalance.delay.ms': '0' }
 const subscription = { group: 'g', groupProtocol: 'classic', topics: ['a', 'b'] } as const
@@ -62,8 +66,36 @@ test('during an upgrade, a view that has a topic id returns to a broker that giv
   assert.equal(view.topic('a')?.id, world.image().topics.byName('a')?.id)
 })
 
+/** Delays the responses that complete a commit, until `release` is called. */
+function holdCommits(t: TestContext) {
+  const held: (() => void)[] = []
+  const original = Reflect.get(Connections.prototype, 'send')
+  const { mock } = t.mock.method(
+    Connections.prototype,
+    'send',
+    async function (this: Connections, ...request: Parameters<Connections['send']>) {
+      const response: unknown = await original.apply(this, request)
+      if ([apis.offsetCommit.key, apis.endTxn.key].includes(request[1].key)) await new Promise<void>((resolve) => held.push(resolve))
+      return response
+    },
+  )
+  const release = (): void => {
+    mock.restore()
+    for (const resolve of held) resolve()
+  }
+  return { held, release }
+}
+
+interface Recreation {
+  readonly offset: number
+  readonly values: readonly string[]
+  readonly exactlyOnce: boolean
+  /** The member loses the partition before its commit is acknowledged. */
+  readonly isCommitSlow?: boolean
+}
+
 /** A member without topic ids reads two records. The topic is then recreated with `values`, and the group has `offset` for it. */
-async function readAfterRecreation(options: { offset: number; values: readonly string[]; exactlyOnce: boolean }) {
+async function readAfterRecreation(t: TestContext, options: Recreation) {
   const { world, open, run, until, admin, createTopic, deleteTopic } = await startCluster({ properties })
   await createTopic('a')
   const [{ client, host, events }, other] = [await open({ profile: 'redpanda' }), await open()]
@@ -82,10 +114,15 @@ async function readAfterRecreation(options: { offset: number; values: readonly s
       handled.push(String(value))
     },
   )
+  await run(consumer.ready)
+  const commits = holdCommits(t)
   await send(['old 0', 'old 1'])
-  await until(() => events.some((it) => it.type === 'committed' && it.offsets[0]?.offset === 2))
+  await until(() => commits.held.length > 0)
+  if (options.isCommitSlow !== true) commits.release()
   await deleteTopic('a')
   await until(() => consumer.status().partitions.length === 0)
+  commits.release()
+  await until(() => events.some((it) => it.type === 'committed' && it.offsets[0]?.offset === 2))
   // Odradek removes a deleted topic's offsets, so the test commits one. That needs a group without members.
   host.freeze()
   await world.clock.advance(2 * sessionTimeoutMs)
@@ -105,11 +142,38 @@ for (const exactlyOnce of [false, true]) {
   const values = ['new 0', 'new 1', 'new 2', 'new 3']
 
   // Kafka checks that a commit's topic exists before it locks the group, so a commit during the deletion can remain.
-  test(`without topic ids, a member's commit that outlives its topic skips no record (exactlyOnce: ${exactlyOnce})`, async () => {
-    assert.deepEqual(await readAfterRecreation({ offset: 2, values, exactlyOnce }), { handled: values, wasReported: true })
+  test(`without topic ids, a member's commit that outlives its topic skips no record (exactlyOnce: ${exactlyOnce})`, async (t) => {
+    assert.deepEqual(await readAfterRecreation(t, { offset: 2, values, exactlyOnce }), { handled: values, wasReported: true })
   })
 
-  test(`without topic ids, another member's commit in a recreated topic counts (exactlyOnce: ${exactlyOnce})`, async () => {
-    assert.deepEqual(await readAfterRecreation({ offset: 1, values, exactlyOnce }), { handled: values.slice(1), wasReported: false })
+  test(`a commit that is acknowledged after its partition was lost skips no record (exactlyOnce: ${exactlyOnce})`, async (t) => {
+    const result = await readAfterRecreation(t, { offset: 2, values, exactlyOnce, isCommitSlow: true })
+    assert.deepEqual(result, { handled: values, wasReported: true })
+  })
+
+  test(`without topic ids, another member's commit in a recreated topic counts (exactlyOnce: ${exactlyOnce})`, async (t) => {
+    assert.deepEqual(await readAfterRecreation(t, { offset: 1, values, exactlyOnce }), { handled: values.slice(1), wasReported: false })
   })
 }
+
+// After a truncation, or on a site that has diverged, the sample would cause a replay of the whole log. The epochs show where to continue.
+test("a commit's sample applies only to another topic id in the same cluster", async () => {
+  const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 2, committedLeaderEpoch: 0, errorCode: 0 }] }]
+  const toCoordinator = () => Promise.resolve({ errorCode: 0, topics, groups: [{ groupId: 'g', errorCode: 0, topics }] })
+  const view = { clusterId: 'first', client: { ports: {} }, toCoordinator }
+  const starts = new Starts(view as unknown as ClusterView, { emit: ignore, onError: assert.fail }, null)
+  const sample = { baseOffset: 0 }
+  const runner = (deletions: number) => {
+    const topicId = standInId(view.clusterId, 'a', deletions)
+    return { topic: 'a', partition: 0, topicId, state: 'new', committed: 2, epochs: { sample } } as PartitionRunner
+  }
+  const sampleFor = (deletions: number) =>
+    new Promise(
+      (resolve) => void starts.find([runner(deletions)], { group: 'g' } as ConsumerOptions, (_, it) => resolve(it.epochs?.sample)),
+    )
+  starts.onCommitted(runner(0))
+  assert.equal(await sampleFor(1), sample)
+  assert.equal(await sampleFor(0), undefined)
+  view.clusterId = 'second'
+  assert.equal(await sampleFor(0), undefined)
+})

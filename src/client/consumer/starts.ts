@@ -91,7 +91,8 @@ export class Starts {
     const { topicId, committed: offset } = runner
     const { sample } = runner.epochs
     const name = partitionName(runner.topic, runner.partition)
-    this.remember(runner, { offset })
+    if (runner.state !== 'lost') this.remember(runner, { offset })
+    // A commit that overlaps its topic's deletion can be acknowledged after the runner is lost.
     if (sample) this.ownCommits.set(name, { topicId, clusterId: this.view.clusterId, offset, sample })
     else this.ownCommits.delete(name)
   }
