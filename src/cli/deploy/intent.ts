@@ -219,11 +219,15 @@ export function configOf(description: ClusterDescription, { settings, hosts }: I
   return serverProperties({ ...description, settings }, withOwnSettings(node, hosts[node.host]))
 }
 
-/** Only `changed` names count as typing mistakes, so that an old one blocks no repair. Only the host can resolve a config provider. */
+/**
+ * Only `changed` names count as typing mistakes, so that an old one blocks no repair. Only the host can resolve a config provider.
+ * A partial `config` may lack a required setting.
+ */
 export function settingProblems(
   config: string,
   changed: readonly string[],
   placeOf: (name: string) => string | null,
+  { isPartial = false } = {},
 ): { refusals: string[]; warnings: string[] } {
   const settings = settingsOf(config)
   const overrides = [...settings].map(([name, value]) => `${name}=${value}`)
@@ -232,7 +236,8 @@ export function settingProblems(
     printable(`${placeOf(name)?.concat(': ') ?? ''}${name} ${message}`)
   const found = warnings.filter((it) => changed.includes(it.name))
   const mistakes = found.map(({ name }) => ({ name, message: mistakeIn(name) ?? '' })).filter((it) => it.message !== '')
-  const refusals = [...problems.filter((it) => settings.get(it.name)?.includes('${') !== true), ...mistakes]
+  const certain = problems.filter(({ name }) => settings.has(name) || !isPartial)
+  const refusals = [...certain.filter((it) => settings.get(it.name)?.includes('${') !== true), ...mistakes]
   return { refusals: refusals.map(text), warnings: found.filter((it) => mistakeIn(it.name) === undefined).map(text) }
 }
 

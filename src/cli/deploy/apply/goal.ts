@@ -68,7 +68,8 @@ export async function checkInput(flags: ApplyFlags, description: ClusterDescript
     diffSettings(before.get(host) ?? '', config)
       .map((it) => it.name)
       .filter((it) => !releaseKeys.includes(it))
-  checkSettings(flags, { stored, intent }, changedOn)
+  // The hosts keep the folders' edits for a checkout, and those can have a required setting.
+  checkSettings(flags, { stored, intent }, changedOn, { isPartial: isCheckoutOf(flags, description) })
 }
 
 /** `journal` is null for a command that contacts no host. */
@@ -109,7 +110,7 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
     [given, storedArchive].find((it) => it?.digest === release?.digest) ??
     (release !== null && (isNeeded || release.digest !== before.release?.digest) ? await findArchive(flags, release, sessions) : null)
   if (after.release?.digest === archive?.digest) after = withRelease(after, archive)
-  const isCheckout = description.nodes.some((it) => readFolderConfig(flags.cluster, it) === null)
+  const isCheckout = isCheckoutOf(flags, description)
   return { stored, isCheckout, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
 }
 
@@ -131,11 +132,13 @@ export function checkSettings(
   flags: ApplyFlags,
   { stored, intent }: Pick<Goal, 'stored' | 'intent'>,
   changedOn: (host: string, config: string) => string[],
+  { isPartial = false } = {},
 ): string[] {
   const given = requestedValues(flags)
   const results = stored.description.nodes.map((node) => {
     const config = configOf(stored.description, intent, node)
-    return settingProblems(config, changedOn(node.host, config), (name) => (given.has(name) ? '--set' : stored.placeOf(node.host, name)))
+    const placeOf = (name: string): string | null => (given.has(name) ? '--set' : stored.placeOf(node.host, name))
+    return settingProblems(config, changedOn(node.host, config), placeOf, { isPartial })
   })
   const refusals = new Set(results.flatMap((it) => it.refusals))
   if (refusals.size > 0) throw usageProblem(['Invalid configuration:', ...[...refusals].map((it) => `  ${it}`), 'Nothing was changed.'])
@@ -158,6 +161,10 @@ function withRelease(intent: Intent, release: Release | null): Intent {
 
 function readArchive(path: string): Promise<Archive> {
   return archiveOf(readUserFile(path, 'the release archive'), path)
+}
+
+function isCheckoutOf({ cluster }: ApplyFlags, { nodes }: ClusterDescription): boolean {
+  return nodes.some((it) => readFolderConfig(cluster, it) === null)
 }
 
 function storedArchivePath({ cluster }: ApplyFlags): string {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
-import { cpSync } from 'node:fs'
+import { appendFileSync, cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { ownSupport } from '../../../admin/release-support.ts'
-import { readCluster, writeHostFolder } from '../cluster-directory.ts'
+import { readCluster, readDescriptionIn, writeHostFolder } from '../cluster-directory.ts'
 import { restoreNode, retireNode } from '../removed-nodes.ts'
 import { archive, World } from './model-fixture.test.ts'
 
@@ -93,4 +94,28 @@ test("a checkout's unresolved secrets do not make its settings invalid", async (
   const set = ['listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN', `listener.name.client.plain.sasl.jaas.config=${login}`]
   assert.equal(await world.apply({ set }), 'ok', world.output)
   assert.equal(await world.apply({ cluster: world.checkout() }), 'ok', world.output)
+})
+
+test("a checkout gets a required setting from the folder's edit that the hosts keep", async () => {
+  const world = new World(1, false)
+  const store = 'listener.name.client.ssl.keystore'
+  const checkout = world.commit({ [`${store}.type`]: 'PKCS12', [`${store}.location`]: '/etc/client.p12' })
+  world.node(1).isReachable = false
+  for (const flags of [{}, { cluster: checkout, set: ['num.partitions=abc'] }]) {
+    assert.equal(await world.apply(flags), 'failed')
+    assert.equal(world.exitCode, 64, world.output)
+  }
+  world.node(1).isReachable = true
+  appendFileSync(join(world.directory, 'h1/server.properties'), `${store}.password=s3cret\n`)
+  assert.equal(await world.apply(), 'ok', world.output)
+  assert.equal(await world.apply({ cluster: checkout }), 'ok', world.output)
+})
+
+test("a directory of 0.6.0 without the hosts' folders still gets a plan", async () => {
+  const world = new World(1)
+  const path = join(world.directory, 'admin/cluster.json')
+  assert.equal(await world.apply(), 'ok', world.output)
+  writeFileSync(path, JSON.stringify({ ...readDescriptionIn(world.directory), version: 2 }))
+  assert.equal(await world.apply({ cluster: world.checkout(), dryRun: true }), 'ok', world.output)
+  assert.match(world.output, /lacks the hosts' folders/)
 })
