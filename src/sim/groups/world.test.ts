@@ -39,3 +39,21 @@ test('the checker learns of a heartbeat that renews a session although its respo
     [['g', 'm', 5_000]],
   )
 })
+
+test('responses that wait for a stalled log are no leak, but those that remain after its commit are', (context) => {
+  const options = { ...drawOptions(1), groups: [], partitions: 1, stragglerChance: 0, stallChance: 0, commitTimeoutMs: 5_000 }
+  const world = new World(1, options, noBugs)
+  world.scheduler.runUntil(5_000, () => {})
+  const { copy } = world.logOf('g')
+  const broker = world.brokers.find(({ id }) => id === copy.leader)
+  const coordinator = broker?.coordinators[0]
+  assert.ok(broker !== undefined && coordinator !== undefined)
+  copy.stalledUntil = 6_000
+  for (let count = 0; count < 600; count += 1) broker.submit(0, join, () => {})
+  assert.equal(coordinator.waiting, 600)
+  world.scheduler.runUntil(6_100, () => {})
+  assert.equal(coordinator.waiting, 0)
+
+  context.mock.getter(coordinator, 'waiting', () => 101)
+  assert.throws(() => broker.submit(0, join, () => {}), /101 commands and responses are pending/)
+})

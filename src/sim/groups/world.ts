@@ -26,8 +26,8 @@ import { checkDisjoint, classicView, commandOf, consumerView, responseOf } from 
 
 const stallMinMs: Millis = 500
 const stallMaxMs: Millis = 6_000
-/** Limit on one coordinator's pending commands and responses. Simulated groups are small, so more indicates a leak. */
-const waitingMax = 500
+/** Limit on a coordinator's pending commands and responses while its whole log is committed. Groups are small, so more indicates a leak. */
+const waitingMax = 100
 
 interface PendingDeletion {
   readonly partition: number
@@ -229,7 +229,10 @@ export class World implements CoordinatorDeps, MemberDeps {
 
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void {
     this.count(command.api)
-    checkRule(coordinator.waiting <= waitingMax, 'responses', () => `${coordinator.waiting} commands and responses are pending`)
+    const { copy, waiting } = coordinator
+    // Until the commit timeout, any number of retries can wait for a stalled log.
+    if (copy !== null && copy.highWatermark < copy.endOffset) return
+    checkRule(waiting <= waitingMax, 'responses', () => `${waiting} commands and responses are pending`)
   }
 
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void {
