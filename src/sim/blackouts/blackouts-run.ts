@@ -1,4 +1,6 @@
 import { electLeaders } from '../../admin/elections.ts'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
 import { discardSetAside } from '../../admin/set-aside/discard.ts'
 import { listSetAside } from '../../admin/set-aside/list.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
@@ -15,7 +17,7 @@ import { eventually } from '../combined/context.ts'
 import { readReplicas } from '../combined/replica-reader.ts'
 import { type IsCommitted, TopicModel } from '../combined/topic-model.ts'
 import { type Load, Writers } from '../combined/writers.ts'
-import { command } from '../restores/context.ts'
+import { command, stopNode } from '../restores/context.ts'
 import { Operator } from '../restores/operator.ts'
 import { Driver } from '../scenario/driver.ts'
 import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
@@ -29,8 +31,8 @@ import { SurvivalChecker } from './survival-checker.ts'
 
 /** The timeout lets a producer retry its batch across most blackouts. Most batches fill a sector, which the next one does not rewrite. */
 const load: Load = { idempotentProducers: 3, pauseMsMax: 160, produceTimeoutMs: 5_000, paddingBytes: 250 }
-/** The controller gets this long to elect a leader by itself. */
-const manualElectionAfterMs: Millis = 15_000
+/** The cluster gets this long to recover by itself. */
+const operatorAfterMs: Millis = 15_000
 
 /** One seed's scenario. For each blackout: start the clients, cut and restore the power, and read every replica. */
 export class BlackoutsRun {
@@ -137,13 +139,16 @@ export class BlackoutsRun {
     admin.close()
   }
 
-  /** REP-15: with all hosts back, no partition needs an operator, except as in `maybeElectManually`. @throws Violation */
+  /** REP-15: with all hosts back, no partition needs an operator, except at the two limits below. @throws Violation */
   private async untilRecovered(): Promise<void> {
     const { world, nodes } = this.context
     if (nodes.absent.size > 0) return
     const begin = world.clock.mono()
     await eventually(world, 'REP-15', async () => {
-      if (world.clock.mono() >= begin + manualElectionAfterMs) await this.maybeElectManually()
+      if (world.clock.mono() >= begin + operatorAfterMs) {
+        await this.maybeElectManually()
+        await this.maybeDeleteCorruptRecords()
+      }
       return obstacles(world, nodes.ids).join('; ') || null
     })
     this.tracker.onRecovered(begin)
@@ -164,6 +169,30 @@ export class BlackoutsRun {
       eventLog.record('client', `operator: elect a leader for ${name}`)
       await command(context, `elect a leader for ${name}`, (client) => electLeaders(client, 'unclean', [{ topic, partition }]))
       count('manual elections')
+    }
+  }
+
+  /**
+   * Followers cannot copy past corrupt records of which the leader has the only copy. That needs records which were not durable.
+   * The remedy is that of docs/operations/recovery.md, "A corrupt replica".
+   */
+  private async maybeDeleteCorruptRecords(): Promise<void> {
+    const { context } = this
+    const { nodes, options, topics, eventLog, count } = context
+    const health = await command(context, 'check the health', async (client) => evaluateHealth(await readHealthState(client)))
+    for (const { message, partitions } of health?.problems.filter((it) => it.kind === 'replica-corrupt') ?? []) {
+      const topic = topics.find((it) => partitions.includes(partitionName(it.topic, it.partition)))
+      const startOffset = Number(/corrupt at offsets? (\d+)/.exec(message)?.[1])
+      const isDurable = topic?.writes.some((it) => it.offset === startOffset && this.durability.covers(it.sentAt, it.acknowledgedAt))
+      if (topic === undefined || options.badNode === null || isDurable === true) continue
+      const endOffset = /--before (\d+)/.exec(message)?.[1]
+      if (endOffset === undefined) {
+        eventLog.record('client', `operator: restart node ${options.badNode} to find the end of the corruption`)
+        await stopNode(context, options.badNode)
+        return nodes.start(options.badNode)
+      }
+      await this.deleter.deleteBelow(topic, Number(endOffset))
+      count('deletions of corrupt records')
     }
   }
 

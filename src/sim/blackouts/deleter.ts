@@ -63,6 +63,13 @@ export class Deleter {
     }
   }
 
+  /** A deletion by the operator, beside those of the load. */
+  async deleteBelow(topic: TopicModel, offset: Offset): Promise<void> {
+    const router = new Router(this.context.world, 'operator', 0)
+    await this.delete(router, topic, offset)
+    router.close()
+  }
+
   private async run(): Promise<void> {
     const { world, prng } = this.context
     const router = new Router(world, 'deleter', 0)

@@ -25,6 +25,8 @@ interface Scenario {
   readonly options: Partial<BlackoutsOptions>
   readonly blackouts: readonly Partial<Blackout>[]
   readonly outcomes: readonly string[]
+  /** For an outcome that few seeds have. */
+  readonly seedsMax?: number
 }
 
 async function reportOf(seed: number, { options, blackouts }: Omit<Scenario, 'outcomes'>) {
@@ -65,6 +67,13 @@ const scenarios: Record<string, Scenario> = {
     options: { startsDurable: false },
     blackouts: [{ before: ['staleReplica'], after: ['unissuedEpoch'] }],
     outcomes: ['unissued epochs', 'records set aside or left on a lost host'],
+    seedsMax: 120,
+  },
+  "followers catch up after the runbook's remedy for a leader with the only, corrupt copy": {
+    options: { quorum: 'kraft', startsDurable: false, hasSmallSegments: false, checkpointMs: 5_000 },
+    blackouts: [{ before: ['staleReplica'], after: ['segmentTail'] }],
+    outcomes: ['deletions of corrupt records'],
+    seedsMax: 120,
   },
   'a restart does not trust the pages of a failed fsync': {
     options: { ...single, journalBytes: 0 },
@@ -81,7 +90,7 @@ const scenarios: Record<string, Scenario> = {
 for (const [name, scenario] of Object.entries(scenarios))
   test(name, async () => {
     const missing = new Set(scenario.outcomes)
-    for (let seed = 1; seed <= seedsMax && missing.size > 0; seed += 1)
+    for (let seed = 1; seed <= (scenario.seedsMax ?? seedsMax) && missing.size > 0; seed += 1)
       for (const outcome of (await reportOf(seed, scenario)).outcomes.keys()) missing.delete(outcome)
     assert.deepEqual([...missing], [])
   })
