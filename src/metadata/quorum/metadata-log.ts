@@ -221,6 +221,12 @@ export class MetadataLog {
     assert(this.disk === null || this.disk.logEndOffset === this.end, 'the logs on disk and in memory have the same end offset')
   }
 
+  /** The end offset of the batch that has records on both sides of `offset`, or null. */
+  endOfBatchSplitAt(offset: Offset): Offset | null {
+    const split = this.batches.find(({ header }) => header.baseOffset < offset && offset <= header.lastOffset)
+    return split === undefined ? null : split.header.lastOffset + 1
+  }
+
   truncate(endOffset: Offset): void {
     this.batches = this.batches.filter((batch) => batch.header.lastOffset < endOffset)
     this.end = endOffset

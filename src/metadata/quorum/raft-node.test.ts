@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NO_UUID } from '../../base/units.ts'
+import { imageOf, restoreImage } from '../../sim/disk-image.ts'
 import { QuorumWorld } from '../../sim/quorum-world.ts'
 import { slowSyncs } from '../../sim/slowness.ts'
 
@@ -178,6 +179,37 @@ test('committed records and snapshots survive a simultaneous power loss of all t
     await elected(world)
     await world.until(everyoneHas(world, 31), 2_000)
   }
+})
+
+test('a voter stops and keeps its log if restored voters have repeated its epoch, and end within one of its batches', async () => {
+  const world = new QuorumWorld(3, 1)
+  await startAll(world, [1, 2, 3])
+  await elected(world)
+  append(world, 'shared')
+  await world.until(everyoneHas(world, 1), 500)
+  for (const id of [1, 2, 3]) world.kill(id)
+  const backups = new Map([1, 2].map((id) => [id, imageOf(world.member(id).disk, `/data/${id}`)]))
+
+  await startAll(world, [1, 2])
+  const first = await elected(world)
+  const epoch = first.listener.leading
+  const other = first.id === 1 ? 2 : 1
+  world.kill(other)
+  const uncommitted = ['a', 'b', 'c'].map((it) => Buffer.from(it))
+  const lastOffset = first.node.append(epoch, uncommitted) ?? assert.fail()
+  await world.clock.advance(10)
+  world.kill(first.id)
+
+  restoreImage(world.member(other).disk, `/data/${other}`, backups.get(other) ?? assert.fail())
+  await startAll(world, [other, 3])
+  assert.equal((await elected(world)).listener.leading, epoch)
+  assert.equal(append(world, 'shorter'), lastOffset - 2)
+
+  const segment = `/data/${first.id}/__cluster_metadata-0/00000000000000000000.log`
+  const stored = first.disk.readSmall(segment)
+  await world.start(first.id)
+  await assert.rejects(world.clock.advance(2_000), new RegExp(`lacks records that this node holds below offset ${lastOffset + 1}`))
+  assert.deepEqual(first.disk.readSmall(segment), stored)
 })
 
 test('a disk failure is reported once, and the node leaves the quorum', async () => {

@@ -548,6 +548,11 @@ export class RaftNode implements ControllerQuorum {
     if (awaitedVoters !== null) this.warnings.onWaiting(awaitedVoters)
   }
 
+  /** `lackedEnd` is the offset below which the leader lacks records that this node must keep. @throws DivergedLogError */
+  private checkNothingLacked(lackedEnd: Offset | null): void {
+    if (lackedEnd !== null) throw new DivergedLogError(this.known.id, lackedEnd)
+  }
+
   private perform(effect: RaftEffect): void {
     switch (effect.kind) {
       case 'send':
@@ -559,14 +564,15 @@ export class RaftNode implements ControllerQuorum {
       case 'appendLeaderChange':
       case 'appendVoters':
       case 'appendFetched':
-      case 'truncate':
         return this.storage.write(effect, this.proposed, this.inbound)
-      case 'installSnapshot': {
-        const lacked = this.storage.committedEndLackedBy(effect.snapshotId)
-        if (lacked !== null) throw new DivergedLogError(this.known.id, lacked)
+      case 'truncate':
+        // One leader writes the same batches to all logs. Other boundaries show that restored voters have repeated the epoch.
+        this.checkNothingLacked(this.log.endOfBatchSplitAt(effect.endOffset))
+        return this.storage.write(effect, this.proposed, this.inbound)
+      case 'installSnapshot':
+        this.checkNothingLacked(this.storage.committedEndLackedBy(effect.snapshotId))
         this.storage.write(effect, this.proposed, this.inbound)
         return this.delivery.enqueueSnapshot(effect.snapshotId)
-      }
       case 'snapshotChunk':
         return this.log.receive(effect.snapshotId, effect.position, this.inbound?.chunk ?? noBytes)
       case 'deletePrefix':

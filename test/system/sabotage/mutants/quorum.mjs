@@ -175,6 +175,13 @@ export const quorumMutants = [
     detectors: [quorum(200)],
   },
   {
+    name: 'a voter truncates its metadata log within a batch',
+    history: 'Found by simulation: restored voters repeat an epoch with shorter batches, and a returning voter fails an assertion',
+    rule: 'D-2',
+    edits: [{ file: 'metadata/quorum/raft-node.ts', find: 'this.log.endOfBatchSplitAt(effect.endOffset)', replace: 'null' }],
+    detectors: [{ test: 'metadata/quorum/raft-node.test.ts' }],
+  },
+  {
     name: 'the quorum leader accepts a fetch from before the start of its last fetched epoch',
     history: 'Found by simulation: a restored voter keeps the record that it wrote as a second leader of an epoch, and never catches up',
     rule: 'D-2',
