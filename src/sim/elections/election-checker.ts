@@ -11,7 +11,7 @@ export const replicaWaitMs: Millis = 1_000
 
 /** Knows which records are committed and deleted, and checks each election against that. It never sees the controller's reasons. */
 export class ElectionChecker {
-  /** A hidden disk fault has lost records where no log could show it. Nothing is promised afterwards. */
+  /** A hidden disk fault has lost records where no log could show it, or has reached a leader. Nothing is promised afterwards. */
   isBeyondPromise = false
   private committed: readonly ModelledRecord[] = []
   /** The records that a client has asked to delete, and those that a lossy election has given up. */
@@ -39,6 +39,8 @@ export class ElectionChecker {
   /** `before` and `after` are the partition around the decision that names `leader`. */
   onElected(leader: ModelledBroker, before: PartitionImage, after: PartitionImage): void {
     const { log } = leader
+    // A real leader finds a record above its own epoch corrupt, and serves it to no follower. The model would replicate the flipped bit.
+    if (log.hasRaisedEpoch && log.lastEpoch > after.leaderEpoch && !hasReported(leader, before)) this.isBeyondPromise = true
     if (after.lossyEpoch > before.lossyEpoch) {
       this.checkBestEffort(leader, before)
       this.committed = this.committed.slice(0, log.commonLength(this.committed))
