@@ -31,3 +31,15 @@ test('the checker detects the deletion of a segment that is not in the bucket', 
   })
   assert.equal((await runSeed(1, { overrides: small })).failure?.rule, 'TS-2')
 })
+
+test("a leader that waits for a damaged upload recovers by the runbook's remedy", async () => {
+  const faults = { nodeFaults: ['uncleanElection'], storeFaults: ['damagedUpload'], pauseMsMax: 100, faultMsMax: 4_000 } as const
+  const overrides = { ...small, ...faults, nodes: 3, durationMs: 6_000, segmentMs: 600, isFinalReadSlow: false } as const
+  // About one seed in five has that situation.
+  for (let seed = 1; seed <= 60; seed += 1) {
+    const { report, failure } = await runSeed(seed, { overrides })
+    if (failure !== null) assert.fail(describeFailure(failure))
+    if (report?.outcomes.has('segments given up') === true) return
+  }
+  assert.fail('no leader waited for a damaged upload')
+})

@@ -20,6 +20,10 @@ const stepMs: Millis = 20
 const stepsPerCheck = 5
 /** The time limit for anything that must happen. */
 const waitMsMax: Millis = 45_000
+/** The cluster gets this long to recover by itself. */
+const operatorAfterMs: Millis = 15_000
+/** Captures the prefix of the keys that one leader's attempts to upload a segment share. */
+const damagedLastSegment = /Recovery failed: the last segment.* belongs to (\S+\/\d+\.\d+\.)/
 
 /** One seed's scenario: write and read under faults, let the cluster finish its work, read everything, and restore the bucket. */
 export class TieringRun {
@@ -29,6 +33,8 @@ export class TieringRun {
   private readonly site: ObservedSite
   private readonly checker: TieringChecker
   private readonly faults: TieringFaults
+  /** The uploads that an uncleanly elected leader has failed to continue from. */
+  private readonly damagedUploads = new Set<string>()
 
   constructor(options: TieringOptions) {
     this.options = options
@@ -42,6 +48,8 @@ export class TieringRun {
         this.tracker.eventLog.onLine(line)
         const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: isUnclean(options) })
         if (alarm !== null) this.tracker.fail(alarm)
+        const upload = damagedLastSegment.exec(line.message)?.[1]
+        if (upload !== undefined) this.damagedUploads.add(upload)
       },
       survivesCrashes: true,
       tieringTiming,
@@ -75,7 +83,7 @@ export class TieringRun {
     faults.stop()
     const faultsEndedAt = clock.mono()
     await this.untilDone('REP-15', 'a producer', producers.stop())
-    await this.untilHealthy()
+    await this.untilRecovered()
     this.tracker.onRecovered(faultsEndedAt)
     await this.finish(reader)
     return this.tracker.report({
@@ -101,6 +109,24 @@ export class TieringRun {
     bucket.fault = () => null
     for (const id of site.nodes.ids) site.nodes.kill(id)
     await checkRestore(this.sites.add('restored', { bucket, quorum: 'kraft' }), checker)
+  }
+
+  /**
+   * A leader waits for an operator if the store has damaged the only upload of records that it lacks. The operator gives up that segment
+   * (docs/operations/tiered-storage.md).
+   */
+  private async untilRecovered(): Promise<void> {
+    const { options, site, tracker } = this
+    const { bucket, clock } = site.world
+    const operatorAt = clock.mono() + operatorAfterMs
+    await this.until('REP-15', () => (site.isHealthy || clock.mono() >= operatorAt ? null : 'the operator waits'))
+    const mayGiveUp = !site.isHealthy && isUnclean(options) && options.storeFaults.includes('damagedUpload')
+    for (const upload of mayGiveUp ? this.damagedUploads : []) {
+      tracker.eventLog.record('client', `operator: move ${upload}* out of the bucket`)
+      for (const key of bucket.objects.keys()) if (key.startsWith(upload)) bucket.objects.delete(key)
+      tracker.count('segments given up')
+    }
+    await this.untilHealthy()
   }
 
   private untilHealthy(): Promise<void> {
