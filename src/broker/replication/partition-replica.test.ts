@@ -434,6 +434,14 @@ test("a new leader's high watermark starts at its durable offset and never decre
   assert.equal(fixture.replica.highWatermark, 10)
 })
 
+test("a follower's high watermark rises with its log start offset, and never falls with it", () => {
+  const fixture = new Fixture({ leader: 2 })
+  assert.deepEqual(fixture.step(1, { type: 'logStartMoved', logStartOffset: 3 }), [])
+  const effects = fixture.step(2, { type: 'truncated', logEndOffset: 45 }, { type: 'logStartMoved', logStartOffset: 45 })
+  assert.deepEqual(effects, [{ type: 'highWatermark', offset: 45 }])
+  assert.equal(fixture.replica.highWatermark, 45)
+})
+
 test('a shrink whose response has overtaken a raise of min ISR commits nothing under the old minimum', () => {
   const fixture = new Fixture({ isr: [1, 2], minInsyncReplicas: 1 })
   const [{ proposal } = assert.fail()] = only(fixture.replica.wake(lagMs), 'proposeIsr')

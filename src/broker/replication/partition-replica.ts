@@ -152,7 +152,7 @@ export type PartitionEffect =
 
 type LeaderInput = Extract<
   PartitionInput,
-  { readonly type: 'followerFetched' | 'isrResponse' | 'configured' | 'brokersChanged' | 'logStartMoved' | 'flushed' | 'recovered' }
+  { readonly type: 'followerFetched' | 'isrResponse' | 'configured' | 'brokersChanged' | 'flushed' | 'recovered' }
 >
 
 export type PartitionRole = 'none' | 'leader' | 'follower'
@@ -224,6 +224,9 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         break
       case 'leaderResponded':
         this.onLeaderResponse(input.leaderEpoch, input.highWatermark)
+        break
+      case 'logStartMoved':
+        this.onLogStartMoved(input.logStartOffset)
         break
       default:
         if (this.state.kind === 'leader') this.onLeaderInput(now, this.state.leadership, input)
@@ -385,9 +388,6 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
       case 'brokersChanged':
         leadership.brokersChanged(now)
         return
-      case 'logStartMoved':
-        leadership.logStartMoved(input.logStartOffset)
-        return
       default:
         unreachable(input)
     }
@@ -466,7 +466,18 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
 
   private onLeaderResponse(leaderEpoch: Epoch, leaderHighWatermark: Offset): void {
     if (this.state.kind !== 'follower' || leaderEpoch !== this.state.leaderEpoch) return
-    const highWatermark = Math.min(leaderHighWatermark, this.state.logEndOffset)
+    this.maybeAdvanceFollower(leaderHighWatermark)
+  }
+
+  /** Only committed records are deleted. A follower that has restarted its log gets no further high watermark from an idle leader. */
+  private onLogStartMoved(logStartOffset: Offset): void {
+    if (this.state.kind === 'leader') this.state.leadership.logStartMoved(logStartOffset)
+    else this.maybeAdvanceFollower(logStartOffset)
+  }
+
+  private maybeAdvanceFollower(committedOffset: Offset): void {
+    if (this.state.kind !== 'follower') return
+    const highWatermark = Math.min(committedOffset, this.state.logEndOffset)
     if (highWatermark <= this.state.highWatermark) return
     this.state.highWatermark = highWatermark
     this.effects.push({ type: 'highWatermark', offset: highWatermark })

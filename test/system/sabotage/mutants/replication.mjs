@@ -135,6 +135,13 @@ export const replicationMutants = [
     detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
+    name: "a follower's high watermark stays below its log start offset",
+    history: 'Found by simulation: a follower restarts its log at the start of an idle leader, which does not repeat its high watermark',
+    rule: 'C-1',
+    edits: [{ file: 'broker/replication/partition-replica.ts', find: 'else this.maybeAdvanceFollower(logStartOffset)', replace: '' }],
+    detectors: [{ test: 'broker/replication/partition-replica.test.ts' }],
+  },
+  {
     name: 'a replica joins the ISR below the high watermark',
     history: 'Without the join rule, any follower that fetches counts as in sync',
     rule: 'REP-2',
@@ -256,8 +263,8 @@ export const replicationMutants = [
     edits: [
       {
         file: replica,
-        find: 'const highWatermark = Math.min(leaderHighWatermark, this.state.logEndOffset)',
-        replace: 'const highWatermark = leaderHighWatermark',
+        find: 'const highWatermark = Math.min(committedOffset, this.state.logEndOffset)',
+        replace: 'const highWatermark = committedOffset',
       },
     ],
     detectors: [replication(200)],
