@@ -83,7 +83,7 @@ export class TieringRun {
     faults.stop()
     const faultsEndedAt = clock.mono()
     await this.untilDone('REP-15', 'a producer', producers.stop())
-    await this.untilRecovered()
+    await this.untilHealthy()
     this.tracker.onRecovered(faultsEndedAt)
     await this.finish(reader)
     return this.tracker.report({
@@ -111,26 +111,30 @@ export class TieringRun {
     await checkRestore(this.sites.add('restored', { bucket, quorum: 'kraft' }), checker)
   }
 
+  private untilHealthy(): Promise<void> {
+    const { clock } = this.sites
+    const operatorAt = clock.mono() + operatorAfterMs
+    return this.until('REP-15', () => {
+      if (this.site.isHealthy) return null
+      if (clock.mono() >= operatorAt) this.maybeGiveUpDamagedUploads()
+      return 'a partition lacks a leader or a full ISR'
+    })
+  }
+
   /**
    * A leader waits for an operator if the store has damaged the only upload of records that it lacks. The operator gives up that segment
    * (docs/operations/tiered-storage.md).
    */
-  private async untilRecovered(): Promise<void> {
-    const { options, site, tracker } = this
-    const { bucket, clock } = site.world
-    const operatorAt = clock.mono() + operatorAfterMs
-    await this.until('REP-15', () => (site.isHealthy || clock.mono() >= operatorAt ? null : 'the operator waits'))
-    const mayGiveUp = !site.isHealthy && isUnclean(options) && options.storeFaults.includes('damagedUpload')
-    for (const upload of mayGiveUp ? this.damagedUploads : []) {
+  private maybeGiveUpDamagedUploads(): void {
+    const { options, tracker } = this
+    const { objects } = this.site.world.bucket
+    if (!isUnclean(options) || !options.storeFaults.includes('damagedUpload')) return
+    for (const upload of this.damagedUploads) {
       tracker.eventLog.record('client', `operator: move ${upload}* out of the bucket`)
-      for (const key of bucket.objects.keys()) if (key.startsWith(upload)) bucket.objects.delete(key)
+      for (const key of objects.keys()) if (key.startsWith(upload)) objects.delete(key)
       tracker.count('segments given up')
     }
-    await this.untilHealthy()
-  }
-
-  private untilHealthy(): Promise<void> {
-    return this.until('REP-15', () => (this.site.isHealthy ? null : 'a partition lacks a leader or a full ISR'))
+    this.damagedUploads.clear()
   }
 
   private async untilDone(rule: string, name: string, work: Promise<void>): Promise<void> {
