@@ -49,6 +49,8 @@ export class Application {
   readonly harmedTopicIds = new Set<Uuid>()
   /** The ids of the topics that the operator has deleted, or that were lost with their cluster. */
   readonly deletedTopicIds = new Set<Uuid>()
+  /** The ids of the topics whose records can expire. */
+  readonly limitedTopicIds = new Set<Uuid>()
   private readonly context: TimerContext
   private current: Content = { records: [], committed: 0 }
   /** The content before the last good run. */
@@ -100,6 +102,7 @@ export class Application {
   async setLimit(world: ClusterWorld, name: string, limitKey: string, limit: number): Promise<void> {
     const { topicId, records } = this.snapshotOf(world, name)
     if (records.length > 0) this.harmedTopicIds.add(topicId)
+    this.limitedTopicIds.add(topicId)
     const values = Object.entries({ [limitKey]: limit, 'segment.ms': 60_000 })
     const changes = values.map(([key, value]) => ({ name: key, operation: 'set' as const, value: String(value) }))
     await withAdmin(world, (client) => alterConfigs(client, [{ type: 'topic', name, changes }]))

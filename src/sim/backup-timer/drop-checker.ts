@@ -38,6 +38,13 @@ export class DropChecker {
     this.unchecked.push(lost)
   }
 
+  /** Only the run that follows a deletion can distinguish it from expiry, and manifests without `drops` do not have its result. */
+  onDropListsRemoved(): void {
+    const known = this.losses.filter((it) => !this.application.limitedTopicIds.has(it.topicId))
+    this.context.count('drops that an old manifest hides', this.losses.length - known.length)
+    this.losses = known
+  }
+
   /** B-19. @throws Violation */
   onCreated({ id, drops, clusterId }: CreatedBackup): void {
     const { harmedTopicIds, deletedTopicIds } = this.application

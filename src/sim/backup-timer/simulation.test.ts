@@ -47,6 +47,11 @@ test('a deletion under a size limit, a purge and repeated deletions are named an
   await reportOf(6, { steps, retention: { keepDaily: 1 } }, 'restored drops', 'expired records')
 })
 
+test('B-18 does not cover the purge of a queue in the manifests of an earlier release', async () => {
+  const steps = ['purgedQueue', 'recreatedTopic', 'disaster'] as const
+  await reportOf(1, { steps, retention: { keepMonthly: 1 } }, 'drops that an old manifest hides')
+})
+
 test('overlapping and killed runs cost no backup over ZooKeeper, and a seed determines every byte', async () => {
   const run = () => reportOf(3, { quorum: 'zookeeper', steps: ['overlappingRuns', 'disaster', 'killedRun'], mishaps: ['killedRestore'] })
   assert.equal((await run())?.digest, (await run())?.digest)

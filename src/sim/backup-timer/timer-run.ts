@@ -163,7 +163,10 @@ export class TimerRun {
       await application.deleteAddedTopics(world)
       if (prng.chance(0.75)) await application.addTopic(world, 1, name)
       await (prng.chance(0.3) ? this.take(prng.pick(['longPause', 'wrongClock'])) : this.healthyHours(1))
-      if (prng.chance(0.25)) location.removeNewFields()
+      if (prng.chance(0.25)) {
+        location.removeNewFields()
+        this.timer.drops.onDropListsRemoved()
+      }
     }
     if (prng.chance(0.25)) await this.take('longPause')
     await restoreByName(this.context, world, location, lost)
