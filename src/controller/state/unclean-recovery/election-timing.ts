@@ -22,8 +22,8 @@ export interface Replica {
   /** A `starting` broker has registered and is still fenced. */
   readonly status: 'active' | 'starting' | 'down'
   /**
-   * The broker's reports, of any partition. `none`: it is not active, or runs Kafka or an earlier release. `finished`: it began `reportWaitMs`
-   * ago, so a log that it has not reported is corrupt or offline.
+   * The broker's reports, of any partition. `none`: it is not active, or runs Kafka or an earlier release. `finished`: it still ran
+   * `reportWaitMs` after it had begun and this log could be asked for, so a log that it has not reported is corrupt or offline.
    */
   readonly reporting: 'none' | 'begun' | 'finished'
   /** It has not reported this log, and can be expected to. */

@@ -166,8 +166,8 @@ test('requests and elections are bounded, and offline replicas do not hold up ot
 })
 
 /** A durable topic that waits two seconds for a replica, so that one `run` covers the short wait, and not the long one. */
-function durable({ elr = true, minIsr = 2, replicas = [1, 2, 3] } = {}): TestController {
-  const controller = new TestController({ elr }).up(...replicas)
+function durable({ elr = true, minIsr = 2, replicas = [1, 2, 3], settings = {} } = {}): TestController {
+  const controller = new TestController({ elr, settings }).up(...replicas)
   controller.createTopic('t', [replicas], { 'min.insync.replicas': String(minIsr), 'flush.messages': '1' })
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '2000')
   return controller
@@ -296,6 +296,15 @@ test('a broker that is back with an unusable log is awaited only briefly, even i
   blackout(controller)
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
   assert.equal(outcome(controller, { ...withoutThird, 3: at(2 ** 30, 9) }), '2 partial')
+})
+
+test('a broker that has died is not taken for one with an unusable log while its session lasts', () => {
+  const controller = blackout(durable({ replicas: [1, 2], settings: { sessionTimeoutMs: 9_000 } }), [1])
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
+  assert.equal(outcome(controller, { 1: at(0, 9) }), 'waits')
+  // This outdates the report of broker 1.
+  assignDirectory(boot(controller, [2]), 2, DIRECTORY_UNASSIGNED)
+  assert.equal(outcome(controller, { 2: at(0, 5) }), 'waits')
 })
 
 function assignDirectory(controller: TestController, brokerId: number, id: string): TestController {

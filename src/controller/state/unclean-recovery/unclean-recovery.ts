@@ -54,9 +54,12 @@ interface Leaderless {
 }
 
 /** The facts that all partitions of a round share. */
-interface Round extends Pick<TimingFacts, 'now' | 'isEnabled' | 'waitMs'> {
-  /** The brokers that have had the time to report, so that their other logs are corrupt or offline. */
-  readonly finished: readonly NodeId[]
+type Round = Pick<TimingFacts, 'now' | 'isEnabled' | 'waitMs'>
+
+interface Reporter {
+  readonly brokerEpoch: Offset
+  readonly firstReportAt: Millis
+  lastHeartbeatAt: Millis
 }
 
 type LogRequest = RequestedLogs[number] & { readonly state: PartitionImage }
@@ -77,8 +80,8 @@ export class UncleanRecovery {
   /** The logs to ask each broker about. A queue is refilled only when it is empty, so offline replicas cannot starve the others. */
   private readonly requests = new Map<NodeId, LogRequest[]>()
   private nextWarningAt: Millis = NEVER
-  /** The active brokers that have shown that they can report, with the time of their first report. Earlier releases cannot. */
-  private readonly reporters = new Map<NodeId, { readonly brokerEpoch: Offset; readonly since: Millis }>()
+  /** The active brokers that have shown that they can report. Earlier releases cannot. */
+  private readonly reporters = new Map<NodeId, Reporter>()
   private timers = new WeakMap<PartitionImage, Timers>()
   /** From the last round. */
   private waiting: readonly Waiting[] = []
@@ -131,7 +134,9 @@ export class UncleanRecovery {
     // The backup heartbeat thread sends no offset, and cannot read the logs.
     if (request.currentMetadataOffset < 0) return noRequests
     const report = logEndsField.read(request)
-    if (report !== null && this.reporters.get(broker)?.brokerEpoch !== brokerEpoch) this.reporters.set(broker, { brokerEpoch, since: now })
+    const reporter = this.reporters.get(broker)
+    if (reporter?.brokerEpoch === brokerEpoch) reporter.lastHeartbeatAt = now
+    else if (report !== null) this.reporters.set(broker, { brokerEpoch, firstReportAt: now, lastHeartbeatAt: now })
     const usable = report?.logs.filter((it) => reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
     if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
     const queued = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
@@ -142,7 +147,8 @@ export class UncleanRecovery {
   private recover(now: Millis, out: RecordBatch): void {
     const { state } = this
     const isEnabled = clusterSetting(state, uncleanRecoveryKey) === true
-    const round = { now, isEnabled, waitMs: Number(clusterSetting(state, replicaWaitKey)), finished: this.finishedReporters(now) }
+    const round = { now, isEnabled, waitMs: Number(clusterSetting(state, replicaWaitKey)) }
+    this.forgetGoneReporters()
     const requests = new Map<NodeId, LogRequest[]>()
     const waiting = new Map<string, Waiting>()
     for (const leaderless of partitionsAt(state, state.index.withoutCandidates.all())) {
@@ -166,16 +172,18 @@ export class UncleanRecovery {
   private factsOf({ topic, partition }: Leaderless, round: Round): TimingFacts {
     const { state } = this
     const awaited = awaitedReplicas(state, partition)
+    const { askedAt } = this.timers.get(partition) ?? noTimers
     const replicas = partition.replicas.map((broker) => ({
       broker,
       status: this.statusOf(broker, round),
-      reporting: this.reportingOf(broker, round),
+      reporting: this.reportingOf(broker, askedAt),
       isAwaited: awaited.includes(broker),
     }))
+    const finished = replicas.filter((it) => it.reporting === 'finished').map((it) => it.broker)
     return {
       now: round.now,
       replicas,
-      comparison: comparisonOf(state, topic, partition, round.finished),
+      comparison: comparisonOf(state, topic, partition, finished),
       hasInSyncDirectory: hasInSyncDirectory(state, partition),
       isEnabled: round.isEnabled,
       waitMs: round.waitMs,
@@ -190,9 +198,11 @@ export class UncleanRecovery {
     return broker?.fenced === true && sessions.isAlive(now, id, broker.epoch) ? 'starting' : 'down'
   }
 
-  private reportingOf(id: NodeId, { finished }: Round): Replica['reporting'] {
-    if (finished.includes(id)) return 'finished'
-    return this.reporters.has(id) ? 'begun' : 'none'
+  /** A dead broker reports nothing either, so only a heartbeat shows that a broker has had the time. */
+  private reportingOf(id: NodeId, askedAt: Millis): Replica['reporting'] {
+    const reporter = this.reporters.get(id)
+    if (reporter === undefined) return 'none'
+    return reporter.lastHeartbeatAt >= Math.max(reporter.firstReportAt, askedAt) + reportWaitMs ? 'finished' : 'begun'
   }
 
   /** Returns how long the partition waits for its replicas at most, or null if it waits for none. */
@@ -223,12 +233,10 @@ export class UncleanRecovery {
     }
   }
 
-  /** Also forgets the reporters that have gone or restarted. */
-  private finishedReporters(now: Millis): readonly NodeId[] {
+  private forgetGoneReporters(): void {
     const { brokers } = this.state.image
     for (const [id, it] of this.reporters)
       if (!brokers.isActive(id) || brokers.byId(id)?.epoch !== it.brokerEpoch) this.reporters.delete(id)
-    return [...this.reporters].flatMap(([id, { since }]) => (now >= since + reportWaitMs ? id : []))
   }
 
   /** Elects as Kafka does, from the metadata alone. Returns whether that has found a leader. */

@@ -130,6 +130,13 @@ export const electionMutants = [
     detectors: [{ test: 'broker/replicas/previous-run.test.ts' }],
   },
   {
+    name: 'a dead broker counts as one that has reported all its readable logs',
+    history: 'Its partition would wait for 5 s instead of five minutes, and elect a single log as if nothing could be lost',
+    rule: 'D-9',
+    edits: [{ file: recovery, find: 'Math.max(reporter.firstReportAt, askedAt)', replace: 'reporter.firstReportAt' }],
+    detectors: controller,
+  },
+  {
     name: 'a queued deletion outlasts a change of its partition',
     history: 'After an unclean election, its offsets belong to other records',
     rule: 'D-1',
