@@ -31,7 +31,8 @@ export function* batchesIn(log: DirectoryImage): Generator<Buffer> {
     if (!name.endsWith('.log') || !Buffer.isBuffer(bytes)) continue
     next ??= Number.parseInt(name, 10)
     for (const { at, header } of intactBatches(bytes)) {
-      if (header.baseOffset > next) return
+      // No checksum covers the base offset, so a batch can be valid although its first bytes were in a lost sector.
+      if (header.baseOffset !== next) return
       next = header.lastOffset + 1
       yield bytes.subarray(at, at + header.sizeBytes)
     }
