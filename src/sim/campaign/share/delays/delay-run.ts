@@ -50,7 +50,7 @@ const runMsMax: Millis = 300_000
 /** The time in which movers take over partitions, or learn the brokers' time: a few heartbeats. */
 const rebalanceMs: Millis = 3_000
 /** A lost mover holds up delayed jobs until its session ends, and ordinary jobs until its transaction times out. */
-const lostMoverMs = { delayed: 7_000, ordinary: 3_000 }
+const lostMoverMs = { delayed: 7_000, ordinary: 3_000, raisedMax: 12_000 }
 /** After node faults, clients back off and transactions have longer timeouts. */
 const recoveryMs: Millis = 15_000
 const clockStepsMs: readonly Millis[] = [5_000, 1_800_000]
@@ -68,6 +68,8 @@ export class DelayRun {
   private readonly faults: Faults
   private readonly clockSteps: ClockSteps
   private readonly workers = new Set<AppProcess>()
+  /** By client id. A mover raises its timeout after a transaction has timed out. */
+  private readonly transactionTimeoutsMs = new Map<string, Millis>()
   private onMoveRequest: ((request: MoveRequest, mover: Mover) => void) | null = null
   private workerCount = 0
 
@@ -211,7 +213,9 @@ export class DelayRun {
     const forMs = prng.pick([1_000, 4_000, 7_500])
     this.tracker.eventLog.record('fault', `the mover stops at ${options.interruptedAt}`)
     if (typeof mover === 'number') return this.loseNode(mover, kind, forMs)
-    checker.excuseLateness(lostMoverMs.delayed, lostMoverMs.ordinary)
+    const timeoutMsMax = checker.hadFault ? lostMoverMs.raisedMax : lostMoverMs.ordinary
+    const timeoutMs = Math.min(timeoutMsMax, this.transactionTimeoutsMs.get(mover.name) ?? 0)
+    checker.excuseLateness(Math.max(lostMoverMs.delayed, timeoutMs), timeoutMs)
     await this.loseWorker(mover, kind === 'freeze' ? forMs : null)
   }
 
@@ -397,8 +401,8 @@ export class DelayRun {
   }
 
   private watchMoves(handlers: Handlers): Handlers {
-    const { offsetFetch, produce, txnOffsetCommit, endTxn } = handlers
-    if (offsetFetch === undefined || produce === undefined || txnOffsetCommit === undefined || endTxn === undefined) return handlers
+    const { initProducerId, offsetFetch, produce, txnOffsetCommit, endTxn } = handlers
+    if (!initProducerId || !offsetFetch || !produce || !txnOffsetCommit || !endTxn) return handlers
     const report = (request: MoveRequest, clientId: string): void => {
       const mover = this.moverOf(clientId)
       if (mover === undefined) return
@@ -408,6 +412,10 @@ export class DelayRun {
     }
     return {
       ...handlers,
+      initProducerId: (request, context) => {
+        if (request.transactionalId !== null) this.transactionTimeoutsMs.set(context.clientId, request.transactionTimeoutMs)
+        return initProducerId(request, context)
+      },
       offsetFetch: (request, context) => {
         // A mover reads the committed offsets of each partition that it is assigned.
         if (this.moverOf(context.clientId) !== undefined) this.context.checker.takeoverAt = this.context.clock.wall()

@@ -27,3 +27,9 @@ test('a purge removes only the earlier jobs, and a seed determines every byte', 
   const run = () => reportOf(2, ['purge'], ['purged jobs', 'delayed jobs'])
   assert.equal((await run())?.digest, (await run())?.digest)
 })
+
+test('a worker whose move has timed out holds up jobs for at most its raised timeout when it freezes again', async () => {
+  const steps = ['moverFreeze', 'moverFreeze', 'moverFreeze'] as const
+  const { failure } = await runSeed(1, { overrides: { steps, nodes: 1, workers: 1, movers: 'workers', interruptedAt: 'produce' } })
+  if (failure !== null) assert.fail(describeFailure(failure))
+})
