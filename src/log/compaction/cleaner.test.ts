@@ -294,6 +294,22 @@ test('a full disk ends the pass, and a later pass succeeds once space is free', 
   assert.deepEqual(await recordsOf(log), ['1 b=2', '2 a=2', '3 c=1'])
 })
 
+test('a failed write that cannot be rolled back is a disk error too, and the next pass succeeds', async () => {
+  const world = compactedWorld()
+  const log = await world.open()
+  append(log, ['a=1', 'b=2', 'a=2'])
+  log.roll(start)
+  let hasFailed = false
+  world.disk.fault = (action, path) => {
+    hasFailed ||= action === 'write' && path.endsWith('.log.cleaned')
+    return hasFailed ? 'EIO' : null
+  }
+  assert.equal((await tryToClean(world, log)).kind, 'failed')
+  world.disk.fault = () => null
+  await clean(world, log)
+  assert.deepEqual(await recordsOf(log), ['1 b=2', '2 a=2'])
+})
+
 test('a failed fsync takes the log offline', async () => {
   const world = compactedWorld()
   const log = await world.open()

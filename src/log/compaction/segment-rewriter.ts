@@ -5,7 +5,7 @@ import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { producerAppendOf } from '../producers/producer-append.ts'
 import type { ProducerEntry } from '../producers/producer-state.ts'
-import { Segment } from '../segments/segment.ts'
+import { Segment, UndoError } from '../segments/segment.ts'
 import { OpenTransactions } from '../transactions/open-transactions.ts'
 import { BatchFilter, type FilterResult, type BatchRetention } from './batch-filter.ts'
 import type { CleaningRun } from './cleaning-run.ts'
@@ -95,7 +95,8 @@ export class SegmentRewriter {
       return changed ? cleaned : null
     } catch (error) {
       this.discard(cleaned)
-      throw error
+      // The state of a discarded file does not matter.
+      throw error instanceof UndoError ? error.disk : error
     }
   }
 

@@ -13,6 +13,13 @@ const plan = 'log/compaction/cleaning-plan.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const storageMutants = [
   {
+    name: 'the cleaner takes a failed rollback of its own file for a bug',
+    history: 'The operator of a failing disk would be asked for a bug report',
+    rule: 'S-10',
+    edits: [{ file: 'log/compaction/segment-rewriter.ts', find: 'error instanceof UndoError ? error.disk : error', replace: 'error' }],
+    detectors: [{ test: 'log/compaction/cleaner.test.ts' }],
+  },
+  {
     name: 'recovery does not verify CRCs',
     history: 'Torn writes: a power loss leaves some sectors of the last write, and old data in the others',
     rule: 'S-1',
