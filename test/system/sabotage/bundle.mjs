@@ -4,9 +4,12 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { embedZstdDecoder } from '../../../scripts/lib/zstd-decoder.mjs'
 
 const directory = dirname(fileURLToPath(import.meta.url))
 export const root = dirname(dirname(dirname(directory)))
+const output = join(root, '.build', 'sabotage')
+const define = embedZstdDecoder(output)
 
 /**
  * Applies edits to the text of a source file. @throws Error if a `find` text does not occur exactly once, which means that the mutant is
@@ -66,7 +69,7 @@ function bundled(mutant, entry, file) {
 
 async function writeBundle(mutant, entry, file) {
   const name = mutant === null ? 'clean' : mutant.name.replaceAll(/[^a-z0-9]+/gi, '-')
-  const outfile = join(root, '.build', 'sabotage', name, file)
+  const outfile = join(output, name, file)
   await mkdir(dirname(outfile), { recursive: true })
   await build({
     entryPoints: [entry],
@@ -76,6 +79,7 @@ async function writeBundle(mutant, entry, file) {
     target: 'node20',
     format: 'esm',
     packages: 'external',
+    define,
     logLevel: 'silent',
     plugins: mutant === null ? [] : [mutation(editedSources(mutant))],
   })
