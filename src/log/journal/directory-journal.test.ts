@@ -344,6 +344,26 @@ test('version=J implies an intact journal, wherever a power loss interrupts its 
   }
 })
 
+test('version=1 implies a journal without entries, which a later truncation would contradict', async () => {
+  let remainingJournals = 0
+  for (let changes = 1, isDone = false; !isDone; changes++) {
+    for (let seed = 1; seed <= 4; seed++) {
+      const world = await new World().fallBack()
+      await world.append('a')
+      world.disk.crashAfter(world.disk.changes + changes)
+      isDone = await world.journal.retire().then(
+        () => true,
+        () => false,
+      )
+      world.disk.crash(new Prng(seed))
+      if (world.files !== 'journal, version 1') continue
+      remainingJournals += 1
+      assert.deepEqual((await world.scan()).entries, [])
+    }
+  }
+  assert.ok(remainingJournals > 0)
+})
+
 test('a checkpoint writes both headers, each with its own fsync', async () => {
   const world = await new World().fallBack()
   await world.append('a')

@@ -265,10 +265,16 @@ export class DirectoryJournal implements Journal {
     this.ports.log.write('warn', 'journal-unavailable', message)
   }
 
-  /** Afterwards, no record depends on the journal. */
+  /** Afterwards, no record depends on the journal, and it has no entries unless its disk is full. */
   private async drain(writer: JournalWriter): Promise<void> {
     this.state = { kind: 'retiring', writer }
-    if (!writer.isClosed) await writer.syncSegments()
+    if (!writer.isClosed) {
+      await writer.syncSegments()
+      // With version=1, a start refuses entries that their segments lack, and a log can be truncated before the journal is deleted.
+      await writer.checkpoint().catch((error: unknown) => {
+        if (!isOutOfSpace(error)) throw error
+      })
+    }
     await writer.close()
     this.checkNotFailed()
     assert(!writer.hasDependents, 'no log depends on a journal that is deleted')

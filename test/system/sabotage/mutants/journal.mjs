@@ -123,6 +123,11 @@ export const journalMutants = [
     detectors: [{ test: 'log/journal/directory-journal.test.ts' }],
   },
   {
+    name: 'a retired journal keeps its entries',
+    history: 'After a truncation and a power loss, the node would refuse to start',
+    ...tested('directory-journal', edit('journal/directory-journal', 'await writer.checkpoint().catch(', 'await Promise.resolve().catch(')),
+  },
+  {
     name: 'a set-aside journal overwrites newer records',
     history: 'A partition has grown since its markers were copied',
     rule: 'S-11',
