@@ -163,7 +163,7 @@ export class TimerRun {
       await application.deleteAddedTopics(world)
       if (prng.chance(0.75)) await application.addTopic(world, 1, name)
       await (prng.chance(0.3) ? this.take(prng.pick(['longPause', 'wrongClock'])) : this.healthyHours(1))
-      if (prng.chance(0.25)) {
+      if (prng.chance(0.25) && this.context.options.passphrase === undefined) {
         location.removeNewFields()
         this.timer.drops.onDropListsRemoved()
       }

@@ -178,14 +178,18 @@ export class BlackoutsRun {
    */
   private async maybeDeleteCorruptRecords(): Promise<void> {
     const { context } = this
-    const { nodes, options, topics, eventLog, count } = context
+    const { world, nodes, options, topics, eventLog, count } = context
     const health = await command(context, 'check the health', async (client) => evaluateHealth(await readHealthState(client)))
     for (const { message, partitions } of health?.problems.filter((it) => it.kind === 'replica-corrupt') ?? []) {
       const topic = topics.find((it) => partitions.includes(partitionName(it.topic, it.partition)))
+      if (topic === undefined || options.badNode === null) continue
       const startOffset = Number(/corrupt at offsets? (\d+)/.exec(message)?.[1])
-      const isDurable = topic?.writes.some((it) => it.offset === startOffset && this.durability.covers(it.sentAt, it.acknowledgedAt))
-      if (topic === undefined || options.badNode === null || isDurable === true) continue
       const endOffset = /--before (\d+)/.exec(message)?.[1]
+      const lastOffset = endOffset === undefined ? startOffset : Number(endOffset) - 1
+      const corrupt = topic.writes.filter(({ offset }) => offset !== null && startOffset <= offset && offset <= lastOffset)
+      const isDurable = corrupt.some((it) => this.durability.covers(it.sentAt, it.acknowledgedAt))
+      const isr = world.partition(topic.topic, topic.partition)?.isr
+      if (isDurable || isr?.length !== 1 || isr[0] !== options.badNode) continue
       if (endOffset === undefined) {
         eventLog.record('client', `operator: restart node ${options.badNode} to find the end of the corruption`)
         await stopNode(context, options.badNode)

@@ -33,6 +33,8 @@ export class MemoryBucket {
   readonly objects = new Map<string, { readonly bytes: Buffer; readonly modifiedAt: Timestamp }>()
   readonly requests = { put: 0, get: 0, list: 0, delete: 0 }
   readonly downloadedKeys = new Set<string>()
+  /** The uploads that have reported success, and have left no whole object. */
+  readonly damagedKeys = new Set<string>()
   /** The objects with an archive storage class. Only the thawed ones can be read. */
   readonly archive = new Map<string, 'archived' | 'thawed'>()
   pageObjectsMax = 1_000
@@ -91,6 +93,7 @@ export class MemoryBucket {
       put: async (key, body) => {
         const bytes = await copyOf(body)
         await call('put', key, ({ damage }) => {
+          if (damage !== undefined) this.damagedKeys.add(key)
           if (damage !== 'missing') this.change(key, damage === 'truncated' ? bytes.subarray(0, -1) : bytes, node)
         })
         return { etag: etagOf(bytes) }

@@ -127,11 +127,14 @@ export class TieringRun {
    */
   private maybeGiveUpDamagedUploads(): void {
     const { options, tracker } = this
-    const { objects } = this.site.world.bucket
-    if (!isUnclean(options) || !options.storeFaults.includes('damagedUpload')) return
-    for (const upload of this.damagedUploads) {
-      tracker.eventLog.record('client', `operator: move ${upload}* out of the bucket`)
-      for (const key of objects.keys()) if (key.startsWith(upload)) objects.delete(key)
+    const { bucket } = this.site.world
+    if (!isUnclean(options)) return
+    for (const damaged of bucket.damagedKeys) {
+      if (![...this.damagedUploads].some((it) => damaged.startsWith(it))) continue
+      // Only this attempt goes, so a leader that overlooks an intact one keeps waiting.
+      const attempt = /^\S+\/\d+\.\d+\.[^.]+\./.exec(damaged)?.[0] ?? damaged
+      tracker.eventLog.record('client', `operator: move ${attempt}* out of the bucket`)
+      for (const key of bucket.keys(attempt)) bucket.objects.delete(key)
       tracker.count('segments given up')
     }
     this.damagedUploads.clear()
