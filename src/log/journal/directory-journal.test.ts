@@ -364,6 +364,14 @@ test('version=1 implies a journal without entries, which a later truncation woul
   assert.ok(remainingJournals > 0)
 })
 
+test('a journal stays required if its last checkpoint meets an I/O error', async () => {
+  const world = await new World().fallBack()
+  await world.append('a')
+  world.failOn('write', 'EIO')
+  await assert.rejects(world.journal.retire(), { code: 'EIO' })
+  assert.deepEqual([world.files, world.failures], ['journal, version J', ['EIO']])
+})
+
 test('a checkpoint writes both headers, each with its own fsync', async () => {
   const world = await new World().fallBack()
   await world.append('a')

@@ -195,7 +195,7 @@ test('a voter stops and keeps its log if restored voters have repeated its epoch
   const epoch = first.listener.leading
   const other = first.id === 1 ? 2 : 1
   world.kill(other)
-  const uncommitted = ['a', 'b', 'c'].map((it) => Buffer.from(it))
+  const uncommitted = ['a', 'b'].map((it) => Buffer.from(it))
   const lastOffset = first.node.append(epoch, uncommitted) ?? assert.fail()
   await world.clock.advance(10)
   world.kill(first.id)
@@ -203,7 +203,7 @@ test('a voter stops and keeps its log if restored voters have repeated its epoch
   restoreImage(world.member(other).disk, `/data/${other}`, backups.get(other) ?? assert.fail())
   await startAll(world, [other, 3])
   assert.equal((await elected(world)).listener.leading, epoch)
-  assert.equal(append(world, 'shorter'), lastOffset - 2)
+  assert.equal(append(world, 'shorter'), lastOffset - 1)
 
   const segment = `/data/${first.id}/__cluster_metadata-0/00000000000000000000.log`
   const stored = first.disk.readSmall(segment)

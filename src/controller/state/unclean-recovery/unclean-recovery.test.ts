@@ -307,6 +307,21 @@ test('a broker that has died is not taken for one with an unusable log while its
   assert.equal(outcome(controller, { 2: at(0, 5) }), 'waits')
 })
 
+test('a stalled broker is not taken for one with an unusable log, although its backup thread sends heartbeats', () => {
+  const controller = blackout(durable({ replicas: [1, 2] }), [1])
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
+  assert.equal(outcome(controller, { 1: at(0, 9) }), 'waits')
+  assignDirectory(boot(controller, [2]), 2, DIRECTORY_UNASSIGNED)
+  const heartbeat = { brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, wantFence: false, wantShutDown: false }
+  const pass = controller.pass.bind(controller)
+  controller.pass = (ms) => {
+    controller.call('brokerHeartbeat', { ...heartbeat, currentMetadataOffset: -1 })
+    return pass(ms)
+  }
+  assert.equal(outcome(controller, { 2: at(0, 5) }), 'waits')
+  assert.ok(controller.image.brokers.isActive(1))
+})
+
 function assignDirectory(controller: TestController, brokerId: number, id: string): TestController {
   const { topicId, partitionEpoch } = controller.partition('t')
   const directories = [{ id, topics: [{ topicId, partitions: [{ partitionIndex: 0 }] }] }]

@@ -137,6 +137,13 @@ export const electionMutants = [
     detectors: controller,
   },
   {
+    name: 'a stalled broker counts as one that has reported all its readable logs',
+    history: 'Its backup thread sends heartbeats, but cannot report',
+    rule: 'D-9',
+    edits: [{ file: recovery, find: 'if (request.currentMetadataOffset < 0) return noRequests', replace: '' }],
+    detectors: controller,
+  },
+  {
     name: 'a queued deletion outlasts a change of its partition',
     history: 'After an unclean election, its offsets belong to other records',
     rule: 'D-1',
