@@ -151,6 +151,18 @@ test('a send that times out under a quota names it, and a command waits for the 
   assert.equal(writer.writtenCount, 2)
 })
 
+test('a writer that fails still learns the outcome of a later record that is in flight', async () => {
+  const { world } = await cluster()
+  const writer = await world.run(TopicWriter.open(world.admin('command', 2_000), { topic: 't' }))
+  writer.append({ ...record('connects'), partition: 0 }, 1)
+  await world.run(writer.flush())
+  writer.append({ ...record(Buffer.alloc(30_000)), partition: 0 }, 2)
+  await world.clock.advance(1)
+  writer.append({ ...record('in flight'), partition: 1 }, 3)
+  await world.run(assert.rejects(writer.flush(), { code: 'MESSAGE_TOO_LARGE' }))
+  assert.deepEqual([writer.writtenCount, writer.inDoubtCount], [2, 0])
+})
+
 test('a broken invariant fails the pending sends and all later ones', async (t) => {
   const { world, producer } = await cluster()
   t.mock.method(PartitionQueue.prototype, 'dropFailed', function (this: PartitionQueue) {

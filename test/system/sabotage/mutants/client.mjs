@@ -35,7 +35,14 @@ export const clientMutants = [
     name: 'the client reports a cancelled record in flight as not stored',
     history: 'An application that sends it again creates a duplicate',
     rule: 'CL-2',
+    ...edit('client/records/producer.ts', 'batch.isWritten = true', 'batch.isWritten = false'),
+  },
+  {
+    name: 'the client does not know that a batch is in flight',
+    history: 'After a failure, a command could not say which records it has written',
+    rule: 'CL-2',
     ...edit('client/records/partition-queue.ts', 'batch.isInFlight = true', ''),
+    detectors: [{ test: 'broker/cluster-tests/clients/producer-over-time.test.ts' }],
   },
   {
     name: 'the client starts handlers after their time slice has ended',
