@@ -63,7 +63,9 @@ function fireTimeouts(time) {
 function replaceTime() {
   const replacements = {
     setTimeout: (run, delay, ...args) => new SteppedTimeout(args.length === 0 ? run : () => run(...args), delay),
-    clearTimeout: (timeout) => void (pending.delete(timeout) || clearRealTimeout(timeout)),
+    clearTimeout: (timeout) => {
+      if (!pending.delete(timeout)) clearRealTimeout(timeout)
+    },
   }
   Object.assign(timers, replacements)
   Object.assign(globalThis, replacements)

@@ -49,7 +49,9 @@ interface TextFieldProps extends Omit<ValueProps<string>, 'label'>, Help {
 export function TextField({ label, onValue, hint, error, type = 'text', multiline, mono, autofocus, ...rest }: TextFieldProps) {
   const id = useId()
   const input = useRef<HTMLInputElement>(null)
-  useEffect(() => void (autofocus && input.current?.focus()), [])
+  useEffect(() => {
+    if (autofocus) input.current?.focus()
+  }, [])
   // Preact's types accept no union of input types.
   const typeAttribute = { type } as { type: 'text' }
   const shared = {

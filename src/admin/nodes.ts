@@ -45,7 +45,9 @@ export function controllerRoleOf(state: HealthState, id: NodeId): NodeSummary['c
 export function planLeaderDrain(state: ClusterState, id: NodeId): Move[] {
   const successors = state.brokers.filter((it) => isUp(it) && it.id !== id && it.inMaintenance !== true)
   const leaders = new Map(successors.map((it) => [it.id, 0]))
-  const count = (broker: NodeId): void => void (leaders.has(broker) && leaders.set(broker, (leaders.get(broker) ?? 0) + 1))
+  const count = (broker: NodeId): void => {
+    if (leaders.has(broker)) leaders.set(broker, (leaders.get(broker) ?? 0) + 1)
+  }
   for (const { leader } of state.partitions) count(leader)
   return state.partitions.flatMap((it) => {
     // A new replica order would replace the target of an ongoing reassignment.

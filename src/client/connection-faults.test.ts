@@ -60,7 +60,9 @@ async function application(site: ClusterWorld, timeoutMs = 30_000) {
         codec: 'none',
         reporter: {
           onError: (error) => void errors.push(`${error.code}: ${error.message}`),
-          emit: (event) => void (event.type === 'retry' && retries.push(event.error.message)),
+          emit: (event) => {
+            if (event.type === 'retry') retries.push(event.error.message)
+          },
         },
       },
     ),

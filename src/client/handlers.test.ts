@@ -268,7 +268,10 @@ for (const action of ['pause', 'close'] as const) {
     await world.clock.advance(20_000)
     assert.deepEqual([calls, finished()], [2, 2])
     if (action === 'pause') consumer.resume()
-    else subscribe('consume', {}, () => void ++calls)
+    else
+      subscribe('consume', {}, () => {
+        calls += 1
+      })
     await until(() => finished() === 12)
     assert.deepEqual([calls, errors], [12, []])
     await close()

@@ -178,9 +178,9 @@ export class Sender {
         Promise.all([encoded, previous]).then(([it]) => finish(() => resolve(this.pass(topic, it, signal))), fail)
         if (signal?.aborted === true) cancel()
       })
-      const tail: Promise<void> = Promise.all([previous, passed]).then(
-        () => void (this.tails.get(topic) === tail && this.tails.delete(topic)),
-      )
+      const tail: Promise<void> = Promise.all([previous, passed]).then(() => {
+        if (this.tails.get(topic) === tail) this.tails.delete(topic)
+      })
       this.tails.set(topic, tail)
       keepAlive(tail)
     })

@@ -110,7 +110,11 @@ export class LogWorld {
   }
 
   open(options: Partial<PartitionLogOptions> = {}, disk: Disk = this.disk): Promise<PartitionLog> {
-    const log: Log = { write: (level, code) => void (level === 'warn' && this.warnings.push(code)) }
+    const log: Log = {
+      write: (level, code) => {
+        if (level === 'warn') this.warnings.push(code)
+      },
+    }
     const ports: LogPorts = { clock: this.clock, disk, log }
     return PartitionLog.open(ports, {
       directory: 'logs/t-0',

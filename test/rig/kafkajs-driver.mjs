@@ -13,7 +13,10 @@ let readers = 0
 /** By default one partition per call, because kafkajs can drop or duplicate records when it retries a call for several partitions. */
 async function send(sender, topic, records, inOneCall = false) {
   const messages = records.map(([partition, value]) => ({ partition, value }))
-  if (inOneCall) return void (await sender.send({ topic, messages }))
+  if (inOneCall) {
+    await sender.send({ topic, messages })
+    return
+  }
   for (const partition of new Set(messages.map((it) => it.partition)))
     await sender.send({ topic, messages: messages.filter((it) => it.partition === partition) })
 }

@@ -18,7 +18,9 @@ export function useJobPage(queue: Queue, state: JobState, match: string, cursor:
     query: { ...(isDead ? { decode: true } : { state }), match: match || undefined, cursor, limit: pageJobs },
     everyMs: isDead || match !== '' ? undefined : refreshMs,
   })
-  useEffect(() => void (isDead && match === '' && page.reload()), [queue.dead])
+  useEffect(() => {
+    if (isDead && match === '') page.reload()
+  }, [queue.dead])
   const asJob = (it: Job | DeadJobPage['jobs'][number]): Job =>
     'diedAt' in it ? { ...it, ...it.deadLetter, topic: queue.deadLetterTopic, timestamp: it.diedAt, dueAt: null, worker: null } : it
   const { data } = page

@@ -41,7 +41,9 @@ export async function listDrops(store: ObjectStore, deps: BackupDeps, backups: r
   const read = (countOf: (series: string) => number) => {
     const wanted = new Set(series.flatMap((all) => all.filter((it, index) => index >= all.length - countOf(seriesOf(it)))))
     const some = backups.filter((it) => wanted.has(it))
-    return readTopicIndex(repository, some, { listedIds }, (it) => void (it.drops ?? withoutList.add(seriesOf(it))))
+    return readTopicIndex(repository, some, { listedIds }, (it) => {
+      if (it.drops === undefined) withoutList.add(seriesOf(it))
+    })
   }
   const newest = await read(() => 1)
   const old = new Set(withoutList)

@@ -219,7 +219,9 @@ function streamOf(open: (context: RequestContext, send: (text: string) => Promis
     path: '/stream',
     summary: '',
     events: { text: v.string() },
-    open: async (context, _input, stream) => void (await open(context, (text) => stream.send('text', text))),
+    open: async (context, _input, stream) => {
+      await open(context, (text) => stream.send('text', text))
+    },
   })
 }
 

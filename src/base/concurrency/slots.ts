@@ -10,7 +10,11 @@ export class Slots {
   /** An urgent call takes the next free slot, ahead of the waiting calls. */
   async run<T>(work: () => Promise<T>, isUrgent = false): Promise<T> {
     if (this.free > 0) this.free -= 1
-    else await new Promise<void>((resolve) => void (isUrgent ? this.waiting.unshift(resolve) : this.waiting.push(resolve)))
+    else
+      await new Promise<void>((resolve) => {
+        if (isUrgent) this.waiting.unshift(resolve)
+        else this.waiting.push(resolve)
+      })
     try {
       return await work()
     } finally {

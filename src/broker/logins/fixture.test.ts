@@ -135,7 +135,10 @@ export class LoginCluster {
     const { ensemble } = world
     if (ensemble === null) world.kill(1)
     else ensemble.places.forEach((_, at) => ensemble.kill(at))
-    return () => void (ensemble === null ? world.start(1) : ensemble.launchAll())
+    return () => {
+      if (ensemble === null) world.start(1)
+      else ensemble.launchAll()
+    }
   }
 }
 

@@ -23,7 +23,12 @@ import { describeQueue } from '../../admin/queues/describe-queue.ts'
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
   const failures: string[] = []
   const warnings = ['queue-mover-failed', 'broker-clock-skew']
-  const cluster = await startCluster({ ...options, onLine: (it) => void (warnings.includes(it.event) && failures.push(it.message)) })
+  const cluster = await startCluster({
+    ...options,
+    onLine: (it) => {
+      if (warnings.includes(it.event)) failures.push(it.message)
+    },
+  })
   const { world, admin, run } = cluster
   const { client } = await cluster.open({ clientId: 'app' })
   await run(createQueue(admin, { name: 'jobs', jobDelays: true, replicationFactor: options.brokers ?? 1 }))

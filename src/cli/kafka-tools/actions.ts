@@ -58,7 +58,10 @@ async function waitForCluster(context: Context, action: ToolAction): Promise<voi
   for (;;) {
     try {
       // The quorum's tool may connect to a controller, which does not serve Metadata.
-      if (action.kind === 'quorum-status') return void (await client.version(apis.describeQuorum))
+      if (action.kind === 'quorum-status') {
+        await client.version(apis.describeQuorum)
+        return
+      }
       const { brokers } = await client.metadata([], { timeoutMs: Math.max(deadline - clock.mono(), attemptMsMin) })
       if (action.kind !== 'ready' || brokers.length >= action.brokers) return
       throw new AdminError('REQUEST_TIMED_OUT', `Expected ${counted(action.brokers, 'broker')}, but found only ${brokers.length}.`)

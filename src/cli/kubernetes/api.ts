@@ -79,9 +79,15 @@ export function inClusterApi(env: NodeJS.ProcessEnv = process.env): KubernetesAp
   return {
     namespace: read('namespace'),
     get: async <T>(path: string) => JSON.parse((await send('GET', path)) ?? 'null') as T | null,
-    create: async (path, object) => void (await send('POST', path, object)),
-    patch: async (path, changes) => void (await send('PATCH', path, changes)),
-    delete: async (path, options) => void (await send('DELETE', path, options)),
+    create: async (path, object) => {
+      await send('POST', path, object)
+    },
+    patch: async (path, changes) => {
+      await send('PATCH', path, changes)
+    },
+    delete: async (path, options) => {
+      await send('DELETE', path, options)
+    },
   }
 }
 

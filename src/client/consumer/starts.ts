@@ -106,7 +106,10 @@ export class Starts {
       await this.retrying(() => this.maybeKeepPosition(runner))
       if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group))
     }
-    if (group === undefined) return void (await Promise.all(runners.map(useKnown)))
+    if (group === undefined) {
+      await Promise.all(runners.map(useKnown))
+      return
+    }
     const pending = new Set(runners)
     await this.retrying(async () => {
       for (const runner of pending) if (runner.state !== 'new') pending.delete(runner)

@@ -12,7 +12,9 @@ const scopes = new Set<TrackedScope>()
 let current: number | undefined
 let isCheckScheduled = false
 let uncaughtCount = 0
-const onUncaught = (): void => void uncaughtCount++
+const onUncaught = (): void => {
+  uncaughtCount += 1
+}
 let stopHooks: (() => void) | null = null
 /** For runtimes without promise hooks. */
 let storage: AsyncLocalStorage<number> | null = null

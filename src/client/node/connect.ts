@@ -83,7 +83,10 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
     tracker: callTracker,
     suspectPermit: permitOfProcess(),
     codecServices: (admin) => codecServices(async (load) => (await load()).clientFormats(admin, registry, reporter, closed.signal)),
-    onBusy: (isBusy) => void (isBusy ? keepAlive.ref() : keepAlive.unref()),
+    onBusy: (isBusy) => {
+      if (isBusy) keepAlive.ref()
+      else keepAlive.unref()
+    },
     onClosed() {
       clearInterval(keepAlive)
       closed.abort()

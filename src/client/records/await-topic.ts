@@ -58,7 +58,8 @@ export async function findTopic(
         return missing(topic, 'the broker did not create it')
       const response = await view.toAny(clientApis.metadata, { topics: [{ name: topic }], allowAutoTopicCreation: true })
       if (creation === undefined) {
-        const started = (creation = { since: client.ports.clock.mono(), isForbidden: false as boolean })
+        const started = { since: client.ports.clock.mono(), isForbidden: false }
+        creation = started
         // It is not awaited, because it may ask a dead broker.
         forbidsAutoCreation(client, response).then(
           (isForbidden) => (started.isForbidden = isForbidden),

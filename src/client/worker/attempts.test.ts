@@ -29,7 +29,9 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
       if (it.type === 'retry') retries.push(it.error.code)
       if (it.type === 'job-settled' && it.confirmed && it.outcome === 'completed') completed.push(`${it.offset}/${it.attempt}`)
     },
-    onError: ({ code }: { code: string }) => void (code === 'NO_DEAD_LETTER_TOPIC' || errors.push(code)),
+    onError: ({ code }: { code: string }) => {
+      if (code !== 'NO_DEAD_LETTER_TOPIC') errors.push(code)
+    },
   }
   const open = (tracker?: CallTracker) => cluster.open({ place: 'app', tracker, ...reporter })
   const send = async (count: number): Promise<void> => {

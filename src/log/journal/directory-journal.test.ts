@@ -79,7 +79,9 @@ class World {
   /** Collects the later changes of the journal's file. */
   watchFile(): DiskAction[] {
     const actions: DiskAction[] = []
-    this.disk.onChange = (action, at) => void (at === path && actions.push(action))
+    this.disk.onChange = (action, at) => {
+      if (at === path) actions.push(action)
+    }
     return actions
   }
 

@@ -44,13 +44,19 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
       detached: process.platform !== 'win32',
     })
     running.add(child)
-    const onExit = (status: number | string): void => void (running.delete(child) && listener.onExit(status))
+    const onExit = (status: number | string): void => {
+      if (running.delete(child)) listener.onExit(status)
+    }
     child.on('message', (message) => message === startedMessage && running.has(child) && listener.onStarted())
     child.on('exit', (code, signal) => onExit(code ?? signal ?? exitCodes.failed))
     child.on('error', (error) => child.pid === undefined && onExit(error.message))
     const { pid } = child
     if (pid !== undefined) log.write('info', 'broker-spawned', `Starting broker ${nodeId} as process ${pid}.`, { nodeId, pid })
-    return { stop: (reason) => void (child.connected && child.send({ stop: reason } satisfies StopMessage, () => {})) }
+    return {
+      stop: (reason) => {
+        if (child.connected) child.send({ stop: reason } satisfies StopMessage, () => {})
+      },
+    }
   }
   const onDone = (exitCode: number): void => {
     log.write(

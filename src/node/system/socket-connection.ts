@@ -65,7 +65,10 @@ export abstract class SocketConnection implements Connection {
     for (const piece of pieces) bytes += piece.length
     if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true && pieces.every(isBuffer) && !pieces.some(this.isOwnSlice))
       return writeTogether(this.socket, pieces, onSent)
-    const onIdle = (): void => void (this.isEnding ? this.socket.end() : this.maybeReportDrain())
+    const onIdle = (): void => {
+      if (this.isEnding) this.socket.end()
+      else this.maybeReportDrain()
+    }
     const { sliceBytes, isOwnSlice, copying } = this
     this.sliced ??= new SlicedWrites(this.socket, { sliceBytes, isOwnSlice, copying, onIdle, reset: () => this.reset() })
     this.sliced.add(pieces, onSent)

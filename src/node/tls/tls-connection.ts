@@ -91,7 +91,9 @@ export function secureOutgoing(
     const onError = (error: NodeJS.ErrnoException): void => fail(tlsFailedCode, handshakeFailure(error), error.code)
     socket.on('error', onError)
     onStarted?.(() => fail('ETIMEDOUT', 'the TLS handshake was cancelled'))
-    socket.on('session', (ticket: Buffer) => void (socket.authorized && known.set(address, ticket)))
+    socket.on('session', (ticket: Buffer) => {
+      if (socket.authorized) known.set(address, ticket)
+    })
     socket.once('secureConnect', () => {
       clearTimeout(timer)
       socket.off('error', onError)

@@ -31,7 +31,9 @@ async function echoServer(t: TestContext, changes: Record<string, string> = {}, 
     connection.start({
       onHandshake: (subject) => seen.push(`subject ${subject}`),
       onHandshakeFailed: (cause) => seen.push(cause),
-      onData: (bytes) => void (connection.write([Buffer.alloc(0), copyBytes(bytes)]) || connection.pause()),
+      onData: (bytes) => {
+        if (!connection.write([Buffer.alloc(0), copyBytes(bytes)])) connection.pause()
+      },
       onDrain: () => connection.resume(),
       onClose: () => {
         closed.push(seen.join('; '))

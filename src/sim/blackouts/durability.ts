@@ -45,7 +45,10 @@ export class Durability {
     const { context } = this
     const { nodes, prng, options } = context
     this.toggle(`${options.setting === 'static' ? 'rolling' : 'dynamic'} changes before a blackout`)
-    if (options.setting !== 'static') return void (await this.sendPending())
+    if (options.setting !== 'static') {
+      await this.sendPending()
+      return
+    }
     const running = nodes.ids.filter((id) => nodes.isRunning(id))
     for (const id of prng.chance(0.5) ? shuffled(prng, running) : someOf(prng, running)) {
       await stopNode(context, id)

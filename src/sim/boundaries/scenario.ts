@@ -290,7 +290,9 @@ class ScenarioRun {
           if (typeof memberId === 'string' && memberId !== '') member.memberId = memberId
           if (typeof memberEpoch === 'number' && memberEpoch > 0) member.memberEpoch = memberEpoch
         },
-        (error: unknown) => void (error instanceof PeerError || unexpected.push(`${name}: ${String(error)}`)),
+        (error: unknown) => {
+          if (!(error instanceof PeerError)) unexpected.push(`${name}: ${String(error)}`)
+        },
       )
       await world.clock.advance(25)
     }

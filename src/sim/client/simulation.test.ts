@@ -77,6 +77,7 @@ for (const groupProtocol of ['consumer', 'classic'] as const)
 for (let seed = 1; seed <= furtherSeeds; seed += 1) {
   const quorum = seed % 4 === 0 ? 'zookeeper' : 'kraft'
   const workload = seed % 3 === 0 ? 'client-classic' : 'client'
-  test(`applications on the client survive faults (${workload}, ${quorum}, seed ${seed})`, async () =>
-    void (await reportOf(seed, { overrides: { quorum, workload } })))
+  test(`applications on the client survive faults (${workload}, ${quorum}, seed ${seed})`, async () => {
+    await reportOf(seed, { overrides: { quorum, workload } })
+  })
 }

@@ -126,7 +126,9 @@ export class CombinedRun {
       end()
       await this.recover()
     },
-    lastingAbsence: async () => void (await this.beAbsent('kill')),
+    lastingAbsence: async () => {
+      await this.beAbsent('kill')
+    },
     nodeFault: async () => {
       const { world, prng, nodes } = this.context
       const end = this.beginFault(prng.pick(nodeFaultKinds), prng.pick(nodes.ids))

@@ -14,7 +14,6 @@ export const recoverAfterMs: Millis = 6_500
 /** Injects faults, member churn and admin operations. */
 export class Faults {
   private readonly world: World
-  private topicChanges = 0
 
   constructor(world: World) {
     this.world = world
@@ -166,7 +165,6 @@ export class Faults {
     const { random } = world.scheduler
     const name = `t${random.below(world.options.topics)}`
     const topic = world.topics.current.get(name)
-    this.topicChanges += 1
     if (topic === undefined) world.topics.create(name, random.between(1, world.options.topicPartitionsMax))
     else if (random.chance(0.6)) world.topics.grow(name, Math.min(topic.partitionCount + random.between(1, 3), 9))
     else world.topics.remove(name)

@@ -63,7 +63,9 @@ test('an interrupted failback sets each diverging record aside once, and the sit
 
 test('a promotion fails if a failover switches its topics first', async () => {
   const { west } = await mirroredSites()
-  const confirm = async () => void (await failover(west.admin(), 'east'))
+  const confirm = async () => {
+    await failover(west.admin(), 'east')
+  }
   await assert.rejects(west.run(promote(west.admin(), 'east', { confirm })), /A failover interrupted the promotion .*: orders\./)
 })
 

@@ -22,7 +22,10 @@ export class ForeignWriter {
   /** Sets the znode, or creates it and its parents. An object is written as JSON. */
   async put(path: string, content: string | object = ''): Promise<void> {
     const data = Buffer.from(typeof content === 'string' ? content : JSON.stringify(content))
-    if ((await this.get(path)) !== null) return void (await this.zk.set(path, data, -1))
+    if ((await this.get(path)) !== null) {
+      await this.zk.set(path, data, -1)
+      return
+    }
     const parent = parentOf(path)
     if (parent !== '/' && (await this.zk.exists(parent)) === null) await this.put(parent)
     await this.zk.create(path, data, 'persistent')

@@ -81,7 +81,11 @@ export class Service {
   /** @param {(message: any, payload: any) => unknown} handler */
   async oldConsume(options, handler = this.note) {
     const consumer = await this.oldConsumer(options)
-    await consumer.run({ eachMessage: async (payload) => void (await handler(payload.message, payload)) })
+    await consumer.run({
+      eachMessage: async (payload) => {
+        await handler(payload.message, payload)
+      },
+    })
     return consumer
   }
 

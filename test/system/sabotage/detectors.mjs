@@ -61,7 +61,9 @@ const simulations = {
   'quorum nodes': (seed) => simulateQuorumPowerLoss(seed),
   replication: (seed, overrides) => void simulateReplication(seed, overrides),
   log: (seed) => simulateLogCrash(seed),
-  journal: async (seed) => void (await simulateJournal(seed)),
+  journal: async (seed) => {
+    await simulateJournal(seed)
+  },
   elections: (seed, overrides) => void simulateElections(seed, overrides),
   groups: (seed, overrides) => {
     const options = groupsOptions(seed, overrides)

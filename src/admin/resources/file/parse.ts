@@ -66,7 +66,11 @@ function foreignSyntaxOffset(text: string, documents: readonly Document[]): numb
   if (offsets.length === 0) return null
   const isInBlock = new Uint8Array(text.length)
   for (const document of documents)
-    visit(document, { Scalar: (_, { type, range }) => void (type?.startsWith('BLOCK') && range && isInBlock.fill(1, range[0], range[1])) })
+    visit(document, {
+      Scalar: (_, { type, range }) => {
+        if (type?.startsWith('BLOCK') && range) isInBlock.fill(1, range[0], range[1])
+      },
+    })
   return offsets.find((it) => isInBlock[it] === 0) ?? null
 }
 
@@ -74,7 +78,9 @@ function contentOf(document: Document, problems: Problems, lineOf: LineOf, budge
   const [anchors, targets] = [new Map<string, unknown>(), new Map<unknown, unknown>()]
   visit(document, {
     Alias: (_, node) => void targets.set(node, anchors.get(node.source)),
-    Value: (_, node) => void (node.anchor === undefined || anchors.set(node.anchor, node)),
+    Value: (_, node) => {
+      if (node.anchor !== undefined) anchors.set(node.anchor, node)
+    },
   })
   const valueOf = (node: unknown, path: Path, depth: number): unknown => {
     budget.values += 1

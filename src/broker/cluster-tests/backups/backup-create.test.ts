@@ -226,7 +226,9 @@ test('a full target and an interrupt publish nothing, and the next run continues
   assert.deepEqual(bucket.keys(), [])
   bucket.fault = () => null
   const client = world.admin()
-  bucket.onChange = (key) => void (key.includes('/objects/') && client.close())
+  bucket.onChange = (key) => {
+    if (key.includes('/objects/')) client.close()
+  }
   await assert.rejects(world.run(start({ throttleBytesPerSecond: 2_000_000 }, client)), { code: 'CANCELLED' })
   assert.ok(!bucket.keys().some((it) => it.endsWith('.manifest')))
   const { id, copiedBytes, sizeBytes } = await backUp()

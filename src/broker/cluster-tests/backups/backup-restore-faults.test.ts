@@ -13,7 +13,11 @@ test('two restores at once write each record once, also if a leader dies', async
     const name = `t${round}`
     await backUp([{ name, logs: [{ batches: values.map((it) => data(Number(it), [it])) }] }], [{ ...offsetOf('g', 1), topic: name }])
     let appends = 0
-    const first = restoring({ onProgress: () => void (round === 2 && (appends += 1) === 3 && world.kill(world.leaderOf(name, 0))) })
+    const first = restoring({
+      onProgress: () => {
+        if (round === 2 && (appends += 1) === 3) world.kill(world.leaderOf(name, 0))
+      },
+    })
     await world.clock.advance(delayMs)
     const reports = await world.run(Promise.all([first, restoring()]), 120_000)
     assert.deepEqual(

@@ -32,7 +32,9 @@ export async function produceToAll(world: ClusterWorld, text: string, name = 't'
 /** Lists a node's fsyncs from now on, except those of the metadata log. Each takes `latencyMs`. */
 export function watchSyncs(world: ClusterWorld, id: NodeId, latencyMs = 1) {
   const syncs = { pooled: new Array<string>(), blocking: new Array<string>() }
-  const note = (list: string[], path: string): void => void (path.includes('__cluster_metadata') || list.push(path))
+  const note = (list: string[], path: string): void => {
+    if (!path.includes('__cluster_metadata')) list.push(path)
+  }
   world.node(id).disk.slowSyncs = {
     block: (path) => note(syncs.blocking, path),
     wait: (path) => {

@@ -65,7 +65,11 @@ test('brokers that are short of descriptors return retriable errors, keep their 
     const errors: LogLine[] = []
     const properties = { 'metadata.log.dir': '/metadata/%id', 'log.dirs': '/data/%id/a,/data/%id/b' }
     const isFailure = ({ event }: LogLine): boolean => /offline|not-opened|not-removed|unreadable|rotten|set-aside/.test(event)
-    const world = new ClusterWorld(3, seed, properties, { onLine: (line) => void (isFailure(line) && errors.push(line)) })
+    const world = new ClusterWorld(3, seed, properties, {
+      onLine: (line) => {
+        if (isFailure(line)) errors.push(line)
+      },
+    })
     await world.startAll()
     const random = new Prng(seed)
     let isShort = true

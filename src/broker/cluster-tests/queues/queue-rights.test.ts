@@ -61,7 +61,9 @@ async function start(nodes = 1) {
     nodes,
     properties,
     hasInternalListener: true,
-    onLine: ({ event, message }) => void (event === 'authorization-denied' && denials.push(message)),
+    onLine: ({ event, message }) => {
+      if (event === 'authorization-denied') denials.push(message)
+    },
   })
   await world.startAll()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)

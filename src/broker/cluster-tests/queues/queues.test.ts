@@ -99,7 +99,9 @@ test('a cancelled retry continues where it stopped, also after its offsets have 
   await world.run(createQueue(world.admin(), { name }))
   await addDeadLetters(world, 0, 5)
   const client = new AdminClient(world.clientPorts(), { bootstrap: world.endpoints, timeoutMs: requestMs })
-  const onProgress = (retried: number): void => void (retried > 0 && client.close())
+  const onProgress = (retried: number): void => {
+    if (retried > 0) client.close()
+  }
   await assert.rejects(world.run(retryQueue(client, name, { onProgress, transactionJobsMax: 2 })), {
     code: 'CANCELLED',
     message: /stopped after 2 jobs/,

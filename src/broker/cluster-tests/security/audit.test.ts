@@ -33,7 +33,11 @@ describe('the audit trail of a cluster', () => {
     'offsets.topic.num.partitions': '1',
     'offsets.topic.replication.factor': '1',
   }
-  const world = new ClusterWorld(1, 1, properties, { onLine: (line) => void (line.event.startsWith('audit') && lines.push(line)) })
+  const world = new ClusterWorld(1, 1, properties, {
+    onLine: (line) => {
+      if (line.event.startsWith('audit')) lines.push(line)
+    },
+  })
   const timeoutMs = 5_000
 
   /** The lines since the last call, without the actor. */
@@ -230,7 +234,16 @@ test("the list has a former active controller's entries, and names a controller 
 
 test('the schema registry logs changes and refusals, but no lookups or repeated registrations', async () => {
   const lines: string[] = []
-  const { call } = await startRegistry(1, 1, {}, { onLine: (it) => void (it.event === 'audit' && lines.push(it.message)) })
+  const { call } = await startRegistry(
+    1,
+    1,
+    {},
+    {
+      onLine: (it) => {
+        if (it.event === 'audit') lines.push(it.message)
+      },
+    },
+  )
   for (const path of ['/subjects/s/versions', '/subjects/s/versions', '/subjects/s', '/subjects/none'])
     await call(`POST ${path}`, avro('A'))
   await call('DELETE /subjects/s', undefined, () => false)

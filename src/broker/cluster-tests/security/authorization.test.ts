@@ -180,7 +180,9 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
 
   test(`${quorum}: nodes that are denied name the remedy, without flooding the log`, async () => {
     const lines: LogLine[] = []
-    const onLine = (line: LogLine): void => void (line.level === 'debug' || lines.push(line))
+    const onLine = (line: LogLine): void => {
+      if (line.level !== 'debug') lines.push(line)
+    }
     const world = new ClusterWorld(3, 39, { ...authorizer, 'super.users': 'User:admin' }, { quorum, onLine })
     const nodes = [1, 2, 3].map((id) => world.start(id))
     await world.clock.advance(12_000)

@@ -116,11 +116,9 @@ test('a failback that empties a log does not reopen a transaction from below its
   await createTopic(east, 't', 1, { 'retention.ms': '-1' })
   const transactions = new RetryTransactions(east.admin(), 'id')
   await east.run(
-    transactions.commit(
-      1,
-      undefined,
-      async (producer) => void (await producer.sendAll('t', [{ key: null, value: Buffer.from('a'), headers: [] }])),
-    ),
+    transactions.commit(1, undefined, async (producer) => {
+      await producer.sendAll('t', [{ key: null, value: Buffer.from('a'), headers: [] }])
+    }),
   )
   transactions.close()
   await link(west, east)
@@ -144,7 +142,11 @@ for (const keepsDeletedRecords of [false, true])
     await createTopic(east, 't', 3, { 'retention.ms': '-1' })
     const transactions = new RetryTransactions(east.admin(), 'id')
     const records = [{ key: null, value: Buffer.from('a'), headers: [] }]
-    await east.run(transactions.commit(1, undefined, async (producer) => void (await producer.sendAll('t', records))))
+    await east.run(
+      transactions.commit(1, undefined, async (producer) => {
+        await producer.sendAll('t', records)
+      }),
+    )
     transactions.close()
     await link(west, east)
     await untilReplicated(west, 0, 2)

@@ -42,7 +42,9 @@ test('a node that falls out of sync must stay in sync for two seconds again', as
   const node = world.node(2)
   let inSyncMs = 0
   whileSettling(world, () => (node.startMs = 4_000))
-  world.onEvent = (event) => void (event === 'confirm 2' && (inSyncMs = world.now - (node.started?.at ?? 0) - node.startMs))
+  world.onEvent = (event) => {
+    if (event === 'confirm 2') inSyncMs = world.now - (node.started?.at ?? 0) - node.startMs
+  }
   assert.equal(await world.apply(change), 'ok')
   assert.ok(inSyncMs >= 2_000, `confirmed after ${inSyncMs} ms`)
 })
@@ -81,7 +83,9 @@ test('an edit during the run is kept on a host that needs no restart', async () 
   const node = world.node(3)
   node.edit('num.partitions', '2')
   world.start(node)
-  world.onEvent = (event) => void (event === 'write 1' && node.edit('log.retention.hours', '-1'))
+  world.onEvent = (event) => {
+    if (event === 'write 1') node.edit('log.retention.hours', '-1')
+  }
   assert.equal(await world.apply(change), 'failed')
   assert.match(world.output, /h3: server.properties was edited during this run/)
   assert.match(node.config, /log.retention.hours=-1/)
@@ -111,7 +115,9 @@ for (const [name, crash] of Object.entries(crashes)) {
     for (const [moment, restarts] of Object.entries({ 'drain 3': [2], 'restart 3': [2, 3], 'confirm 1': [2, 3, 1] })) {
       const world = await installed(moment === 'drain 3' ? 5 : 3)
       world.node(2).brokers = ['first', 'second']
-      world.onEvent = (event) => void (event === moment && crash(world))
+      world.onEvent = (event) => {
+        if (event === moment) crash(world)
+      }
       assert.equal(await world.apply(change), 'failed')
       assert.match(world.output, crashOfNode2)
       assert.deepEqual([world.restarts, world.node(3).undo, world.node(3).isDrained], [restarts, null, false])
@@ -163,14 +169,18 @@ test('a reboot between two runs, or a crash after a finished roll, stops nothing
 
 test('the loss of an updated host stops the roll', async () => {
   const world = await installed()
-  world.onEvent = (event) => void (event === 'restart 3' && (world.node(2).isReachable = false))
+  world.onEvent = (event) => {
+    if (event === 'restart 3') world.node(2).isReachable = false
+  }
   assert.deepEqual([await world.apply(change), world.restarts, world.node(3).undo], ['failed', [2, 3], null])
   assert.match(world.output, /Node 2 has the change, and may have crashed/)
 })
 
 test('a node is reverted if a broker that started after the first one exits', async () => {
   const world = await installed()
-  world.onEvent = (event) => void (event === 'undrain 2' && (world.node(2).brokers = ['first', 'second']))
+  world.onEvent = (event) => {
+    if (event === 'undrain 2') world.node(2).brokers = ['first', 'second']
+  }
   whileSettling(world, () => (world.node(2).brokers = ['first']))
   assert.equal(await world.apply(change), 'failed')
   assert.match(world.output, /node 2 exited after its start. It has its previous release/)

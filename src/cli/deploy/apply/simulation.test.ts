@@ -92,7 +92,9 @@ test('random runs and faults never stop a node unsafely or lose an edit, and the
     for (let run = 0; run < 6; run += 1) {
       if (run === 2) edited.edit('log.retention.hours', '-1')
       for (const it of world.machines) it.isReachable = random.chance(0.85)
-      world.onEvent = (event) => void (/^(?:drain|restart|write)/.test(event) && random.chance(0.1) && (any().started = null))
+      world.onEvent = (event) => {
+        if (/^(?:drain|restart|write)/.test(event) && random.chance(0.1)) any().started = null
+      }
       const requests = [{}, { restart: true }, { set: [`${key}=${run + 2}`] }, { set: [`${faultKey}=crash`] }, { unset: [faultKey] }]
       const all = [...requests, { rollback: true }, ...(seed % 4 === 0 ? [{ archive: second }, { archive: broken }] : [])]
       await world.apply({ ...all[random.below(all.length)], keepEdits: random.chance(0.7) }, random.below(30))
@@ -174,7 +176,9 @@ test('a dry run, a missing confirmation and a refusal change nothing', async () 
 
 test('an edit on a host is overwritten only on request, even if it is made during the run', async () => {
   const world = await installed()
-  world.onEvent = (event) => void (event === 'restart 2' && world.node(3).edit(key, '5'))
+  world.onEvent = (event) => {
+    if (event === 'restart 2') world.node(3).edit(key, '5')
+  }
   await fails(world, { set: [`${key}=2`] }, /h3: server.properties was edited during this run/)
   await isRefused(world, {}, /h3: num.partitions was edited on the host/)
   await succeeds(world, { discardEdits: true })
@@ -215,7 +219,9 @@ test('no node stops while another is down, and a recovering node is not restarte
 
 test('a node that fails during a drain prevents the stop', async () => {
   const world = await installed()
-  world.onEvent = (event) => void (event === 'drain 3' && (world.node(2).startMs = Infinity))
+  world.onEvent = (event) => {
+    if (event === 'drain 3') world.node(2).startMs = Infinity
+  }
   await fails(world, { restart: true }, /not safe to stop/)
   assert.deepEqual([world.restarts, world.node(3).isDrained], [[2], false])
 })

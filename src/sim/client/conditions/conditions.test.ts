@@ -79,7 +79,10 @@ async function digestOf(seed: number, overrides: ConditionOverrides): Promise<st
   return report.digest
 }
 
-for (const [name, condition] of Object.entries(conditions)) test(name, async () => void (await digestOf(2, { condition })))
+for (const [name, condition] of Object.entries(conditions))
+  test(name, async () => {
+    await digestOf(2, { condition })
+  })
 
 test('without topic ids, a lagging broker causes no reset', async () => {
   const condition = { ...lostTopic, cause: 'lagging broker', absence: 'short', restartsBroker: true } as const
@@ -95,5 +98,7 @@ test('lookups leave a frozen broker, with the same digest before and after the c
 
 for (let seed = 1; seed <= furtherSeeds; seed += 1) {
   const quorum = seed % 5 === 0 ? 'zookeeper' : 'kraft'
-  test(`the condition "${drawCondition(seed).kind}" (${quorum}, seed ${seed})`, async () => void (await digestOf(seed, { quorum })))
+  test(`the condition "${drawCondition(seed).kind}" (${quorum}, seed ${seed})`, async () => {
+    await digestOf(seed, { quorum })
+  })
 }

@@ -125,7 +125,9 @@ function serve(): void {
   steps.on('message', (line: string) => process.stdout.write(line)).on('exit', exit)
   steps.send(programText)
   // The session outlasts the lock, so that the next one finds the host free.
-  const end = (): void => void (steps.connected && steps.disconnect())
+  const end = (): void => {
+    if (steps.connected) steps.disconnect()
+  }
   const silence = setTimeout(end, silenceMsMax)
   process.stdout.on('error', end)
   process.stdin.on('data', () => silence.refresh())
