@@ -28,6 +28,21 @@ test('a violation names the field', () => {
   assert.throws(() => codec.encode('{"items":[{}],"items":[]}'), /Duplicate key/)
 })
 
+test('a keyword applies whichever draft the schema declares', () => {
+  const drafts = ['draft-04/schema#', 'draft-06/schema#', 'draft-07/schema#', 'draft/2019-09/schema', 'draft/2020-12/schema']
+  for (const $schema of [undefined, ...drafts.map((it) => `https://json-schema.org/${it}`)]) {
+    assert.throws(() => compile({ $schema, prefixItems: [{ type: 'string' }] }).encode('[1]'), /field 0: /)
+    assert.throws(() => compile({ $schema, items: [{ type: 'string' }] }).encode('[1]'), /field 0: /)
+    assert.throws(() => compile({ $schema, dependentRequired: { a: ['b'] } }).encode('{"a":1}'), /does not have "b"/)
+  }
+})
+
+test('a schema with a dynamic reference accepts a valid record', () => {
+  const $schema = 'https://json-schema.org/draft/2020-12/schema'
+  const codec = compile({ $schema, $dynamicAnchor: 'node', properties: { child: { $dynamicRef: '#node' } } })
+  assert.equal(codec.encode('{"child":{}}').payload.toString(), '{"child":{}}')
+})
+
 test('a field may have the name of a member of Object.prototype', () => {
   assert.equal(
     compile({ properties: { constructor: { type: 'string' } } })
