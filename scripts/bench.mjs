@@ -1,4 +1,4 @@
-// npm run bench: benchmarks Odradek side by side with Apache Kafka (bench/). It needs an idle machine, Java 17, Kafka's jars (node
+// npm run bench: benchmarks Odradek side by side with Apache Kafka (bench/). It needs an idle machine, Java 25, Kafka's jars (node
 // scripts/peers.mjs) and up to 50 minutes.
 //   npm run bench                             the main cases; writes .build/bench/benchmarks.md and benchmarks.svg
 //   npm run bench -- --all                    every case, in up to two hours

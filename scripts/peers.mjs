@@ -102,9 +102,6 @@ async function preparePython() {
   await step('Python packages of test/rig/python', () => {
     if (python() === undefined) createPythonEnvironment()
   })
-  await step('kafka-python 2.0.2', () => {
-    if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
-  })
   await step('kafka-python 2.2', () => {
     if (python(python22Requirements) === undefined) createPythonEnvironment(python22Requirements)
   })
@@ -122,6 +119,9 @@ async function prepareConda() {
   })
   await step("Kubernetes's API server", () => {
     if (!kubernetesComplete()) fetchKubernetes()
+  })
+  await step('kafka-python 2.0.2 and confluent-kafka 2.0.2, on Python 3.11', () => {
+    if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
   })
   await step('Node clients of test/rig/node-clients', () => {
     if (!nodeClientsComplete()) installNodeClients()

@@ -24,7 +24,7 @@ jobs:
         shard: [1, 2, 3, 4]
     # .ci/run installs Debian 12's packages as root. Its tests mount loop devices and create network namespaces.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes:
         - /dev:/dev
@@ -37,14 +37,15 @@ jobs:
       - name: Let root use the runner's checkout
         run: |
           chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-      - name: Install Java and Maven
-        run: |
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # Only these programs are linked, because the environment also has an openssl that would hide Debian's.
+      - name: Install Java, Maven and Python
+        run: |
+          micromamba create --yes --prefix /opt/toolchains --override-channels --channel conda-forge openjdk=25 maven python=3.15
+          for name in java javac keytool mvn python3; do ln -s "/opt/toolchains/bin/$name" /usr/local/bin; done
       - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   quick:

@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 355
     # The same container as in ci.yml.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes:
         - /dev:/dev
@@ -35,14 +35,19 @@ jobs:
         run: |
           chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       # A cache is found only where the same compression is installed, and the runner of release.yml has zstd.
-      - name: Install Java, Maven and zstd
+      - name: Install zstd
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven zstd
+          apt-get install -y -qq --no-install-recommends zstd
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # Only these programs are linked, because the environment also has an openssl that would hide Debian's.
+      - name: Install Java, Maven and Python
+        run: |
+          micromamba create --yes --prefix /opt/toolchains --override-channels --channel conda-forge openjdk=25 maven python=3.15
+          for name in java javac keytool mvn python3; do ln -s "/opt/toolchains/bin/$name" /usr/local/bin; done
       - uses: actions/cache/restore@v4
         id: restore
         with:

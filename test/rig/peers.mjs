@@ -148,7 +148,7 @@ const nodeClientsRuntime = join(nodeClientsDirectory, 'node')
 export const nodeClientsComplete = () => existsSync(join(nodeClientsDirectory, '.complete'))
 
 /**
- * The command line that runs a program on Node 24, where it imports the packages of test/rig/node-clients by their names.
+ * The command line that runs a program on Node 26, where it imports the packages of test/rig/node-clients by their names.
  * @param {string} program @param {...string} args
  */
 export function nodeClientProgram(program, ...args) {
@@ -182,7 +182,7 @@ function compileConfluentAddon(cwd, args) {
   const include = join(nodeClientsRuntime, 'include')
   const nan = join(nodeClientsModules, 'nan')
   const headers = [confluent, nan, include, join(include, 'node'), join(librdkafka, 'src'), join(librdkafka, 'src-cpp')]
-  const flags = ['-std=c++20', '-w', '-shared', '-fPIC', ...headers.map((directory) => `-I${directory}`)]
+  const flags = ['-std=c++23', '-w', '-shared', '-fPIC', ...headers.map((directory) => `-I${directory}`)]
   mkdirSync(join(cwd, 'build'))
   runOrThrow('g++', [...flags, '-o', 'build/confluent-kafka-javascript.node', 'addon.cc', ...args], { cwd })
 }
@@ -210,7 +210,7 @@ function installPackages(source, directory) {
 
 export function installNodeClients() {
   rmSync(nodeClientsDirectory, { recursive: true, force: true })
-  fetchFromCondaForge('nodejs=24', nodeClientsRuntime)
+  fetchFromCondaForge('nodejs=26', nodeClientsRuntime)
   installPackages(nodeClientsSource, nodeClientsDirectory)
   buildConfluentAddon()
   writeFileSync(join(nodeClientsDirectory, '.complete'), '')
@@ -491,17 +491,15 @@ function pythonEnvironment(requirements) {
   return join(cache, `test-python-${hash.digest('hex').slice(0, 16)}`)
 }
 
-/** Creates the virtual environment and installs its requirements with pip. */
+/** Creates the environment and installs its requirements with pip. */
 export function createPythonEnvironment(requirements = 'requirements.txt') {
   const directory = pythonEnvironment(requirements)
-  const file = join(pythonDirectory, requirements)
   rmSync(directory, { recursive: true, force: true })
-  const program = join(directory, 'bin', 'python')
-  // Installing pip takes longer than most requirements. From version 22.3, the system's pip can install into the environment.
-  const usesSystemPip = spawnSync('python3', ['-m', 'pip', '--help']).stdout?.includes('--python ')
-  runOrThrow('python3', ['-m', 'venv', ...(usesSystemPip ? ['--without-pip'] : []), directory])
-  const [command, ...pip] = usesSystemPip ? ['python3', '-m', 'pip', '--python', program] : [program, '-m', 'pip']
-  runOrThrow(command, [...pip, 'install', '--quiet', '--disable-pip-version-check', '-r', file])
+  if (requirements === oldPythonRequirements) fetchFromCondaForge('python=3.11', directory)
+  // Installing pip takes longer than most requirements, and the system's pip can install into the environment.
+  else runOrThrow('python3', ['-m', 'venv', '--without-pip', directory])
+  const pip = ['-m', 'pip', '--python', join(directory, 'bin', 'python')]
+  runOrThrow('python3', [...pip, 'install', '--quiet', '--disable-pip-version-check', '-r', join(pythonDirectory, requirements)])
   writeFileSync(join(directory, '.complete'), '')
 }
 
@@ -525,7 +523,7 @@ const missing = {
   kafka43: () => (kafka43JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.3.1; ${FETCH}`),
   streams: () => (streamsJarsComplete() ? undefined : `needs the jar of Kafka Streams; ${FETCH}`),
   java() {
-    if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'
+    if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 25 JDK (java, javac)'
     if (!jarsComplete())
       return `needs the jars of Apache Kafka ${kafkaVersion}; ${FETCH} (requires Maven), or set KAFKA_JARS to their directory`
     return undefined
@@ -536,15 +534,11 @@ const missing = {
     return python() === undefined ? `needs confluent-kafka and kafka-python; ${FETCH} (requires pip and venv)` : undefined
   },
   oldPython() {
-    return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
+    if (python(oldPythonRequirements) !== undefined) return undefined
+    return `needs kafka-python 2.0.2 and confluent-kafka 2.0.2; ${FETCH} (requires micromamba and pip)`
   },
   python22() {
     return python(python22Requirements) === undefined ? `needs kafka-python 2.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
-  },
-  oldLibrdkafka() {
-    const program = python(oldPythonRequirements)
-    const isInstalled = program !== undefined && spawnSync(program, ['-c', 'import confluent_kafka']).status === 0
-    return isInstalled ? undefined : `needs confluent-kafka 2.0.2; ${FETCH} (requires Python 3.11 or earlier)`
   },
   schemaRegistry() {
     const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined

@@ -5,12 +5,6 @@
 import json
 import sys
 import time
-from importlib.metadata import version
-
-if sys.version_info >= (3, 12) and version("kafka-python") == "2.0.2":
-    import six
-
-    sys.modules["kafka.vendor.six.moves"] = six.moves
 
 from kafka import KafkaConsumer, TopicPartition
 

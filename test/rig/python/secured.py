@@ -51,13 +51,9 @@ def with_confluent_kafka(command):
 
 
 def with_kafka_python(command):
-    is_old = version("kafka-python") == "2.0.2"
-    if is_old and sys.version_info >= (3, 12):
-        import six
-
-        sys.modules["kafka.vendor.six.moves"] = six.moves
     from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 
+    is_old = version("kafka-python") == "2.0.2"
     settings = {"bootstrap_servers": command["bootstrap"], "security_protocol": command["protocol"]}
     names = {
         "authority": "ssl_cafile",

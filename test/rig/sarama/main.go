@@ -1,5 +1,5 @@
-// Runs the producer steps of test/rig/transaction-scenario.mjs with an unmodified sarama, until the standard input ends. sarama does not
-// negotiate API versions; it derives them from KAFKA_VERSION.
+// Runs the producer steps of test/rig/transaction-scenario.mjs with an unmodified sarama, until the standard input ends. The test needs an
+// old release, which does not negotiate API versions but derives them from KAFKA_VERSION.
 //
 //	sarama BOOTSTRAP KAFKA_VERSION
 package main

@@ -39,7 +39,7 @@ export const clients = {
   },
   'librdkafka-old': {
     title: 'librdkafka 2.0',
-    needs: ['oldLibrdkafka'],
+    needs: ['oldPython'],
     roles: [...common, 'assign'],
     program: () => pythonProgram('site_switch.py', 'confluent-kafka').with(0, python(oldPythonRequirements)),
     // After a redirect, a member can stay outside its group until its session times out, by default after 45 s.
