@@ -251,6 +251,17 @@ test('a receiver with a buffer of many MiB gets 256 KiB per iteration', async (t
   assert.ok(most <= 1 << 18, `${most} bytes in one iteration`)
 })
 
+test('a receiver that offers shared memory gets all bytes, but not in that memory', async (t) => {
+  const { near, far } = await pair(t)
+  const offered = Buffer.from(new SharedArrayBuffer(8 << 20))
+  far.readBuffer = offered
+  const sent = randomBytes(2 << 20)
+  near.connection.write([sent])
+  await far.until(() => far.received === sent.length)
+  assert.equal(far.digest.digest('hex'), createHash('md5').update(sent).digest('hex'))
+  assert.ok(offered.equals(Buffer.alloc(offered.length)))
+})
+
 test('a long write sends one slice per iteration, and drain follows the last slice', async (t) => {
   const { near, far } = await pair(t)
   const pooled = buffers.take(300_000)

@@ -47,7 +47,10 @@ export class SocketReader {
       buffer: () => {
         const offered = receiver?.nextReadBuffer?.() ?? null
         isLong = offered !== null && offered.length > longFrameBytes
-        return (target = offered?.subarray(0, isLong ? receiveBytes : directReadBytesMax) ?? this.buffer)
+        // Node 26.15 throws an uncaught error if it is given a SharedArrayBuffer. The receiver then copies the bytes instead.
+        const isDirect = offered !== null && !(offered.buffer instanceof SharedArrayBuffer)
+        target = isDirect ? offered.subarray(0, isLong ? receiveBytes : directReadBytesMax) : this.buffer
+        return target
       },
       callback: (count) => {
         const socket = socketOf()
