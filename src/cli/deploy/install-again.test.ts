@@ -65,6 +65,15 @@ test('a host takes new keys from any checkout, and keeps its settings', async ()
   assert.deepEqual([read(etc, 'server.properties'), read(etc, 'applied.properties')], [config, config])
 })
 
+test('install changes nothing if Node cannot switch to the service user', { skip: process.getuid === undefined }, async (t) => {
+  const { prefix, run } = setUp()
+  const posix = process as Required<NodeJS.Process>
+  t.mock.method(posix, 'getuid', () => 0)
+  t.mock.method(posix, 'setegid', () => assert.fail('setegid() disabled.'))
+  await assert.rejects(run(undefined, { user: 'nobody' }), /cannot switch to the service user: setegid\(\) disabled\. Install a newer Node/)
+  assert.deepEqual(readdirSync(prefix), [])
+})
+
 test('install refuses a reference to a secret', async () => {
   const { out, run } = setUp()
   appendFileSync(join(out, host, 'server.properties'), 'ssl.key.password=${secrets.json:0a}\n')
