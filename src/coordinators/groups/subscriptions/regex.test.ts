@@ -14,6 +14,12 @@ function matched(expression: string, ...names: string[]): string[] {
 }
 
 describe('a subscription regex', () => {
+  test('may nest hundreds of groups, as a generated alternation does', () => {
+    const names = Array.from({ length: 300 }, (_, at) => `t${at}`)
+    const expression = names.reduce((inner, name) => `(${inner}|${name})`)
+    assert.deepEqual(matched(expression, 't7', 't300'), ['t7'])
+  })
+
   test('matches whole names only', () => {
     assert.deepEqual(matched('foo', 'foo', 'foobar', 'xfoo'), ['foo'])
     assert.deepEqual(matched('foo.*', 'foo', 'foobar', 'xfoo'), ['foo', 'foobar'])
