@@ -86,7 +86,9 @@ export function nameOf(subject: string): Asn1 {
 
 function alternativeName(host: string): Asn1 {
   if (isIP(host) === 0) return contextSpecific(2, Buffer.from(host))
-  return contextSpecific(7, Buffer.from(String(Reflect.apply(Reflect.get(forge.util, 'bytesFromIP'), undefined, [host])), 'latin1'))
+  // node-forge reads neither a zone nor a dotted end of an IPv6 address. A URL writes the latter in hexadecimal.
+  const address = isIP(host) === 4 ? host : new URL(`http://[${host.replace(/%.*/, '')}]`).hostname.slice(1, -1)
+  return contextSpecific(7, Buffer.from(String(Reflect.apply(Reflect.get(forge.util, 'bytesFromIP'), undefined, [address])), 'latin1'))
 }
 
 /** RFC 5280 requires two-digit years before 2050. */
