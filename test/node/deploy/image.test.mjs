@@ -73,7 +73,8 @@ describe('the image', { skip }, () => {
     assert.deepEqual([config.Entrypoint ?? [], config.Cmd], [[], ['/etc/kafka/docker/run']])
     assert.deepEqual(config.Healthcheck.Test, ['CMD', '/etc/kafka/docker/health'])
     assert.match(exec(['id']), /^uid=1000\(appuser\) gid=1000\(appuser\)/)
-    assert.doesNotMatch(exec(['ls', '/opt/odradek/node_modules']), /typescript/)
+    // npm 10 leaves an empty directory for each scope that it omits.
+    assert.doesNotMatch(exec(['find', '/opt/odradek/node_modules', '-maxdepth', '3', '-name', 'package.json']), /typescript/)
     assert.match(exec(['odradek', 'storage', 'random-uuid']), /^\S{22}$/)
     assert.match(exec(['tini', '--version']), /^tini version/)
     // Testcontainers for Rust writes to /opt/kafka, and a new volume at /bitnami gets the owner of that directory.
