@@ -128,6 +128,7 @@ test('a proxy that refuses, disconnects or hangs is named, without its password'
   const faults = [
     { message: /HTTP 407/ },
     { tls, onConnect: (socket) => socket.end('HTTP/1.1 403 hunter2\r\n\r\n'), message: /CONNECT was refused with HTTP 403/ },
+    { tls, onConnect: (socket) => socket.end('HTTP/1.1 302 hunter2\r\nLocation: /login\r\n\r\n'), message: /CONNECT.* 302/ },
     { tls, onConnect: (socket) => socket.end(), message: /ended/ },
     { tls, onConnect: () => {}, stallTimeoutMs: 50, message: /timed out|no complete response/ },
   ]
