@@ -41,8 +41,11 @@ const waitInScheduler: Wait = (fire, delay, ref) => {
 const loadedSetTimeout = timers.setTimeout
 const clearNodeTimeout = timers.clearTimeout
 
-/** `bun test` fakes time inside the runtime, so functions that were kept from load time are affected too. It marks them meanwhile. */
-const isBunFaking = (): boolean => 'clock' in loadedSetTimeout
+/**
+ * `bun test` fakes time inside the runtime, so functions that were kept from load time are affected too. Meanwhile, Bun 1.4 marks the
+ * original `setTimeout`, and Bun 1.5 a replacement of the global one.
+ */
+const isBunFaking = (): boolean => 'clock' in loadedSetTimeout || 'clock' in globalThis.setTimeout
 
 interface AsyncAtomics {
   waitAsync(cell: Int32Array, index: number, expected: number, timeout: Millis): { readonly value: unknown }
