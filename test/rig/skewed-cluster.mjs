@@ -1,12 +1,11 @@
 import { cliFor } from './cli.mjs'
-import { startCluster } from './cluster.mjs'
-import { shortBrokerSession } from './node.mjs'
+import { startSteadyCluster } from './steady-cluster.mjs'
 
 /** Three nodes, and a topic `orders` whose six partitions of about 1 MB are all on brokers 1 and 2. */
 export async function startSkewedCluster() {
   // Small fetches keep a throttled move from finishing with its first response.
-  const properties = { ...shortBrokerSession, 'replica.fetch.max.bytes': 65536, 'auto.leader.rebalance.enable': 'false' }
-  const cluster = await startCluster({ kind: 'odradek', security: 'plaintext', http: true, properties })
+  const properties = { 'replica.fetch.max.bytes': 65536, 'auto.leader.rebalance.enable': 'false' }
+  const cluster = await startSteadyCluster({ kind: 'odradek', security: 'plaintext', http: true, properties })
   const cli = cliFor(cluster.bootstrap)
   const assignments = Array.from({ length: 6 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1, 2] }))
   const topic = {
