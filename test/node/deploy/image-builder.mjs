@@ -5,6 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, realpathSync } from 
 import { dirname, join } from 'node:path'
 import { buildOnce, debianRoot, onPath, root, runOrThrow } from '../../rig/peers.mjs'
 import { installDirectory, removeDirectory } from '../../rig/processes.mjs'
+import { librariesOf } from './shared-libraries.mjs'
 
 export const imageName = 'localhost/odradek'
 
@@ -31,18 +32,14 @@ export function imageStore() {
   return { storage, flags, env, buildah }
 }
 
-/** The libraries that Node finds relative to its own path, as conda-forge's build does. The official build has none. */
-function nodeLibraries() {
-  const libraries = runOrThrow('ldd', [process.execPath]).matchAll(/(\S+) => (\S+)/g)
-  return [...libraries].map(([, name = '', path = '']) => ({ name, path })).filter(({ path }) => path.startsWith(dirname(process.execPath)))
-}
-
 /** Stands in for the official Node image: Debian, Node, npm and the user `node`. */
 function buildBase(buildah) {
   const base = buildah('from', 'scratch')
   buildah('copy', base, debianRoot(), '/')
   buildah('copy', base, process.execPath, '/usr/local/bin/node')
-  for (const { name, path } of nodeLibraries()) buildah('copy', base, realpathSync(path), `/usr/local/lib/${name}`)
+  const { own, missing } = librariesOf(process.execPath)
+  for (const { name, path } of own) buildah('copy', base, realpathSync(path), `/usr/local/lib/${name}`)
+  for (const { name, path } of missing) buildah('copy', base, realpathSync(path), `/usr/lib/${name}`)
   buildah('copy', base, dirname(dirname(realpathSync(onPath('npm') ?? ''))), '/usr/local/lib/node_modules/npm')
   buildah('config', '--env', 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', '--env', 'npm_config_offline=true', base)
   buildah('config', '--env', `GOGC=${GOGC}`, base)

@@ -6,6 +6,7 @@ import { dist } from '../../rig/build.mjs'
 import { programs } from '../../rig/node.mjs'
 import { debianRoot, jarsDirectory, log4j, onPath, root, runOrThrow } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
+import { librariesOf } from './shared-libraries.mjs'
 
 /**
  * @typedef {object} Image
@@ -42,9 +43,7 @@ function copyIntoLayer(layer, from, to) {
 
 /** Copies the system libraries of a program that Debian's minimal set lacks. @param {string} layer @param {string} program */
 function copyLibraries(layer, program) {
-  for (const [, path = ''] of runOrThrow('ldd', [program]).matchAll(/=> (?:\/usr)?(\/lib\/\S+)/g)) {
-    if (!existsSync(join(debianRoot(), path))) copyIntoLayer(layer, path, `/usr${path}`)
-  }
+  for (const { name, path } of librariesOf(program).missing) copyIntoLayer(layer, path, `/usr/lib/${name}`)
 }
 
 /** Returns the arguments of each instruction with a keyword in the Dockerfile's last stage. @param {string} keyword */
