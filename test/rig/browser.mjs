@@ -40,8 +40,8 @@ export async function startBrowser() {
       page.on('pageerror', (error) => report(error.stack ?? error.message))
       page.on('console', (message) => /Content.Security.Policy|Trusted ?Type/i.test(message.text()) && report(message.text()))
       t?.after(async () => {
-        // Closing fails the requests of a route handler that is still running.
-        await Promise.all([context, ...context.pages()].map((it) => it.unrouteAll({ behavior: 'ignoreErrors' })))
+        // Closing fails the requests of a route handler that is still running. A test may have closed the browser already.
+        await Promise.allSettled([context, ...context.pages()].map((it) => it.unrouteAll({ behavior: 'ignoreErrors' })))
         await context.close()
         assert.deepEqual(problems, [])
       })
