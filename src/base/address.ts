@@ -3,6 +3,11 @@ export function addressOf({ host, port }: { readonly host: string; readonly port
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
+/** The shortest notation, which is hexadecimal throughout. `address` must be a valid IPv6 address without a zone. */
+export function canonicalIpv6(address: string): string {
+  return new URL(`http://[${address}]`).hostname.slice(1, -1)
+}
+
 export const defaultPort = 9092
 
 /** Parses `host:port,…`, or returns null. As in Kafka, an address may start with a listener name, such as `PLAINTEXT://`. */

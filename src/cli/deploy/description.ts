@@ -1,7 +1,7 @@
 // The description of a cluster, `admin/cluster.json`. Every host's folder is derived from it.
 import { isIP } from 'node:net'
 import * as v from 'valibot'
-import { addressOf } from '../../base/address.ts'
+import { addressOf, canonicalIpv6 } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { decodeText, readUserFile } from '../../node/text-encoding.ts'
 import { parseJson, strictObject } from './json-file.ts'
@@ -155,7 +155,7 @@ export function parseHost(text: string): string {
 function canonicalHost(text: string): string | null {
   const address = text.replace(/^\[(.*)\]$/, '$1')
   if (isIP(address) === 6) {
-    const host = address.includes('%') ? '::' : new URL(`http://[${address}]`).hostname.slice(1, -1)
+    const host = address.includes('%') ? '::' : canonicalIpv6(address)
     return host === '::' ? null : host
   }
   if (isIP(text) === 4) return text === '0.0.0.0' ? null : text

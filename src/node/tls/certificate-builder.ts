@@ -2,6 +2,7 @@
 import { type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import forge from 'node-forge'
+import { canonicalIpv6 } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { keyUsageExtension } from './certificates.ts'
@@ -86,8 +87,8 @@ export function nameOf(subject: string): Asn1 {
 
 function alternativeName(host: string): Asn1 {
   if (isIP(host) === 0) return contextSpecific(2, Buffer.from(host))
-  // node-forge reads neither a zone nor a dotted end of an IPv6 address. A URL writes the latter in hexadecimal.
-  const address = isIP(host) === 4 ? host : new URL(`http://[${host.replace(/%.*/, '')}]`).hostname.slice(1, -1)
+  // node-forge reads neither a zone nor a dotted end of an IPv6 address.
+  const address = isIP(host) === 4 ? host : canonicalIpv6(host.replace(/%.*/, ''))
   return contextSpecific(7, Buffer.from(String(Reflect.apply(Reflect.get(forge.util, 'bytesFromIP'), undefined, [address])), 'latin1'))
 }
 
