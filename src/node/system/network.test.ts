@@ -251,6 +251,15 @@ test('a receiver with a buffer of many MiB gets 256 KiB per iteration', async (t
   assert.ok(most <= 1 << 18, `${most} bytes in one iteration`)
 })
 
+test('a receiver that offers ordinary memory gets bytes in it', async (t) => {
+  const { near, far } = await pair(t)
+  const offered = Buffer.alloc(8 << 20)
+  far.readBuffer = offered
+  near.connection.write([Buffer.alloc(2 << 20, 7)])
+  await far.until(() => far.received === 2 << 20)
+  assert.equal(offered[0], 7)
+})
+
 test('a receiver that offers shared memory gets all bytes, but not in that memory', async (t) => {
   const { near, far } = await pair(t)
   const offered = Buffer.from(new SharedArrayBuffer(8 << 20))
