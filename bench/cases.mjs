@@ -227,7 +227,7 @@ export const cases = [
     settings: { partitions: 1000, recordSize: 1024, batchBytes: 16_000 },
     leadInSeconds: 12,
     seconds: 20,
-    setUpSeconds: { odradek: 19, kafka: 60 },
+    setUpSeconds: { odradek: 95, kafka: 135 },
     figures: [
       cpuPerMB('producing 16 KB batches to 1,000 partitions'),
       { title: 'Idle CPU with 1,000 partitions', unit: '% of a core', path: ['idlePercent'] },

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { produceFailover } from './failover.mjs'
 import { generate } from './generator/generator.mjs'
 import { javaConsume, javaEndToEnd, javaLatency, javaProduce, javaProduceToGroups, runJavaLoad } from './java.mjs'
-import { Meter, waitUntilQuiet } from './meter.mjs'
+import { Meter } from './meter.mjs'
 import { shareFailover, shareRate } from './share-groups.mjs'
 import { replicas, Subject } from './subject.mjs'
 import { transactionFailover, transactionRate } from './transactions.mjs'
@@ -14,6 +14,8 @@ import { cost, requireNoErrors, fill, limits, million, producePlan, withTopic } 
 /** @typedef {import('./workload-helpers.mjs').Job} Job */
 
 const idleSeconds = 6
+/** After a load or a deletion, brokers work on their files for about this long, at too low a rate for `waitUntilQuiet` to notice. */
+const backgroundWorkSeconds = 40
 
 /** Runs the load generator, and returns MB/s. @param {Job} job @param {object} plan @returns {Promise<Outcome>} */
 async function throughput({ subject, warmUpSeconds, seconds }, plan) {
@@ -56,7 +58,7 @@ const rawProduce = (job) =>
 /** The CPU use of an idle cluster, in percent of a core. @param {Job} job */
 async function idlePercent({ subject, scale }) {
   const seconds = scale * idleSeconds
-  await waitUntilQuiet(subject.pids, seconds / 2)
+  await sleep(scale * backgroundWorkSeconds * 1000)
   const meter = new Meter(subject.pids)
   await sleep(seconds * 1000)
   meter.end()
