@@ -58,7 +58,7 @@ const rawProduce = (job) =>
 /** The CPU use of an idle cluster, in percent of a core. @param {Job} job */
 async function idlePercent({ subject, scale }) {
   const seconds = scale * idleSeconds
-  await sleep(scale * backgroundWorkSeconds * 1000)
+  await sleep(backgroundWorkSeconds * 1000)
   const meter = new Meter(subject.pids)
   await sleep(seconds * 1000)
   meter.end()
