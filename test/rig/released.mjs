@@ -1,10 +1,9 @@
 // Builds each released commit from the git history, once.
 import { execFile, spawnSync } from 'node:child_process'
-import { appendFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { compileFiles } from '../../scripts/lib/compile.mjs'
 import { buildArchive } from '../../scripts/lib/release-archive.mjs'
 import { buildCached, buildOnce, root, runOrThrow } from './peers.mjs'
 
@@ -17,6 +16,7 @@ export const releases = {
   '0.5.0': '46baac4b',
   '0.6.0': 'cbaace2f',
   '0.7.0': '2d5772c3',
+  '0.8.0': 'cd42720a9',
 }
 
 /** An option of tar. Nothing runs the unit tests of a release, so they need no compiling. */
@@ -28,29 +28,47 @@ export function withoutHistory(commit) {
   return status === 0 ? false : `needs git, and commit ${commit} in the history; in a shallow clone, run: git fetch --unshallow`
 }
 
-const lockFile = join(root, 'package-lock.json')
+const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'))
 
-/** A copy of this checkout's node_modules, because a cached build may outlive the checkout. */
-function cachedPackages() {
-  const directory = buildCached('packages', [lockFile], (out) => runOrThrow('cp', ['-RH', join(root, 'node_modules'), out]))
-  return join(directory, 'node_modules')
+/** Types take most of a build's time, and do not change the program. */
+function skipTypes(checkout) {
+  const settingsFile = join(checkout, 'tsconfig.json')
+  const { compilerOptions, include } = readJson(settingsFile)
+  // Releases from 0.5.0 on have their own compile script, and need tsc only for the declarations of their entry points.
+  const settings = existsSync(join(checkout, 'scripts', 'lib', 'compile.mjs'))
+    ? { compilerOptions: { ...compilerOptions, noCheck: true, noResolve: true }, include: ['src/**/index.ts', 'src/**/types.ts'] }
+    : { compilerOptions: { ...compilerOptions, noCheck: true }, include }
+  writeFileSync(settingsFile, JSON.stringify(settings))
 }
 
-/** The dist directory of a release, with its modules and bundles. It uses the packages of this checkout's lock file. @param {string} commit */
+/** The development packages that a release's build needs, without its console. */
+const buildPackages = ['@types/node', 'esbuild', 'typescript', 'zstddec']
+
+/** npm keeps the versions of the lock file, and drops the entries that nothing needs. */
+function installOwnPackages(checkout) {
+  const manifestFile = join(checkout, 'package.json')
+  const manifest = readJson(manifestFile)
+  const devDependencies = Object.fromEntries(Object.entries(manifest.devDependencies).filter(([name]) => buildPackages.includes(name)))
+  writeFileSync(manifestFile, JSON.stringify({ ...manifest, devDependencies }))
+  const flags = ['--ignore-scripts', '--include=dev', '--legacy-peer-deps', '--prefer-offline', '--global=false', '--dry-run=false']
+  runOrThrow('npm', ['install', ...flags], { cwd: checkout })
+}
+
+/**
+ * The dist directory of a release, with its modules and bundles. The release's own script builds it, with the packages of its own lock
+ * file, so it needs the npm registry once. @param {string} commit
+ */
 export function releasedDist(commit) {
-  const directory = buildCached(`odradek-${commit}`, [lockFile], (out) => {
+  const directory = buildCached(`odradek-${commit}`, [], (out) => {
     const archive = join(out, 'sources.tar')
-    runOrThrow('git', ['archive', '-o', archive, commit, 'src', 'scripts', 'package.json', 'tsconfig.json'], { cwd: root })
+    const paths = ['src', 'scripts', '.npmrc', 'package.json', 'package-lock.json', 'tsconfig.json']
+    runOrThrow('git', ['archive', '-o', archive, commit, ...paths], { cwd: root })
     runOrThrow('tar', ['-xf', archive, '-C', out, withoutTests, '--exclude=src/sim'])
     rmSync(archive)
-    symlinkSync(cachedPackages(), join(out, 'node_modules'))
-    const sources = readdirSync(join(out, 'src'), { recursive: true, encoding: 'utf8' }).filter((name) => /(?<!\.d)\.ts$/.test(name))
-    compileFiles(out, sources)
-    // The release's own bundler copies the declarations of its libraries, which no test reads.
-    for (const name of sources.filter((it) => /\b(index|types)\.ts$/.test(it)))
-      writeFileSync(join(out, 'dist', name.replace(/ts$/, 'd.ts')), '')
-    appendFileSync(join(out, 'scripts', 'prepare.mjs'), 'bundle()\n')
-    runOrThrow(process.execPath, ['--eval', "import('./scripts/prepare.mjs')"], { cwd: out })
+    mkdirSync(join(out, 'console'))
+    skipTypes(out)
+    installOwnPackages(out)
+    runOrThrow(process.execPath, [join('scripts', 'prepare.mjs')], { cwd: out })
   })
   return join(directory, 'dist')
 }
@@ -84,16 +102,7 @@ export function releasedArchive(version) {
     mkdirSync(checkout)
     runOrThrow('git', ['archive', '-o', join(checkout, 'sources.tar'), releases[version]], { cwd: root })
     runOrThrow('tar', ['-xf', 'sources.tar'], { cwd: checkout })
-    // Types take most of the build's time, and do not change the program. The bundler reads only the entry points' declarations.
-    const settingsFile = join(checkout, 'tsconfig.json')
-    const { compilerOptions } = JSON.parse(readFileSync(settingsFile, 'utf8'))
-    writeFileSync(
-      settingsFile,
-      JSON.stringify({
-        compilerOptions: { ...compilerOptions, noCheck: true, noResolve: true },
-        include: ['src/**/index.ts', 'src/**/types.ts'],
-      }),
-    )
+    skipTypes(checkout)
     buildArchive(checkout, out)
     rmSync(checkout, { recursive: true })
   })
