@@ -10,4 +10,4 @@ images:
   # Push the image to your registry, and name it here.
   - name: odradek
     newName: registry.example.com/odradek
-    newTag: 0.8.0
+    newTag: 0.9.0

@@ -90,7 +90,7 @@ export function bundle() {
       packages: 'external',
       format: 'esm',
       platform: 'node',
-      target: 'node20',
+      target: 'node26',
       logLevel: 'silent',
       ...options,
     })

@@ -74,7 +74,7 @@ export function compileFiles(checkout, names) {
     outbase: 'src',
     outdir: 'dist',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     define: names.includes(zstdDecoderSource) ? embedZstdDecoder(join(checkout, 'dist')) : {},
     sourcemap: true,
     sourcesContent: false,

@@ -1,2 +1,2 @@
 /** The running release. scripts/tidy.mjs compares it with package.json. */
-export const version = '0.8.0'
+export const version = '0.9.0'

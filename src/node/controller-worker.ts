@@ -52,7 +52,7 @@ export class ControllerWorker implements NodePart {
       })
       this.worker = worker
       worker.on('message', (message: FromController) => this.onMessage(message))
-      worker.on('error', (error) => this.onFailed(error))
+      worker.on('error', (error: Error) => this.onFailed(error))
       worker.on('exit', () => {
         this.onStopped()
         if (!this.stopping) this.onFailed(new Error('The controller thread exited unexpectedly.'))

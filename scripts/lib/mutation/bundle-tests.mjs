@@ -17,7 +17,7 @@ export async function bundleTests(tests, path, instrumented) {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     packages: 'external',
     banner: { js: "'use strict'" },
     define: { 'import.meta.url': JSON.stringify(url) },

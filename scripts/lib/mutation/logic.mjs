@@ -5,7 +5,7 @@ import { root } from '../paths.mjs'
 
 maybeInstall()
 const entryPoints = [join(root, 'src/sim/mutation/index.ts')]
-const [program] = esbuild().buildSync({ entryPoints, bundle: true, format: 'esm', target: 'node20', write: false }).outputFiles
+const [program] = esbuild().buildSync({ entryPoints, bundle: true, format: 'esm', target: 'node26', write: false }).outputFiles
 
 export const { changedLines, describeSurvivor, describeTotals, invalidDisableComments, MutantChecker, touchesLines } = await import(
   `data:text/javascript,${encodeURIComponent(program.text)}`

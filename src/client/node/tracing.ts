@@ -8,7 +8,7 @@ import type { AnyRecord } from '../values.ts'
 type TracedClient = Pick<TracedCall, 'clientId' | 'server'>
 
 function channelOf<Name extends keyof TracedCalls>(name: Name) {
-  const channel = tracingChannel<unknown, TracedCalls[Name]>(name)
+  const channel = tracingChannel<object, TracedCalls[Name]>(name)
   const { start, end, asyncStart, asyncEnd, error } = channel
   return {
     // Not every runtime has `TracingChannel.hasSubscribers`.

@@ -1,4 +1,4 @@
-import { type OnReadOpts, Socket } from 'node:net'
+import { type BoundSocket, type OnReadOpts, Socket } from 'node:net'
 import { setImmediate } from './real-timers.ts'
 import type { Receiver } from './socket-connection.ts'
 
@@ -112,7 +112,12 @@ export function adoptSocket(reader: SocketReader, accepted: Socket): Socket {
   const handle: unknown = Reflect.get(accepted, '_handle')
   if (typeof handle !== 'object' || handle === null || !('readStart' in handle)) return accepted
   let socket: Socket | null = null
-  const options = { allowHalfOpen: false, handle, onread: reader.onReadOptions(() => socket), pauseOnCreate: true }
+  const options = {
+    allowHalfOpen: false,
+    handle: handle as unknown as BoundSocket,
+    onread: reader.onReadOptions(() => socket),
+    pauseOnCreate: true,
+  }
   socket = new Socket(options)
   Reflect.set(accepted, '_handle', null)
   accepted.destroy()

@@ -121,7 +121,7 @@ async function clock(context: ScenarioContext): Promise<void> {
   await zk.exists('/')
   assert.equal(zk.sessionTimeoutMs, context.sessionTimeoutMs)
   for (let round = 0; round < 10; round += 1) {
-    const left = zk.expiresAt - context.now()
+    const left: number = zk.expiresAt - context.now()
     assert.ok(left <= context.sessionTimeoutMs && left >= context.sessionTimeoutMs / 2 - context.timerDelayMsMax, `${left} ms are left`)
     await context.wait(context.sessionTimeoutMs / 5)
   }

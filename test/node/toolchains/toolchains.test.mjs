@@ -120,7 +120,7 @@ if (runsAllVariants) {
   test('a webpack bundle builds without warnings, and has every codec after it is moved', async () => {
     const [built, deployed] = [installedProject(), installDirectory('deployed')]
     const webpack = promisify(createRequire(import.meta.url)(join(tools, 'webpack')))
-    const config = { mode: 'production', target: 'node20', context: built, entry: './client.mjs', optimization: { minimize: false } }
+    const config = { mode: 'production', target: 'node26', context: built, entry: './client.mjs', optimization: { minimize: false } }
     const { compilation } = await webpack({ ...config, output: { path: deployed } })
     assert.deepEqual([...compilation.errors, ...compilation.warnings].map(String), [])
     renameSync(join(built, 'node_modules'), join(deployed, 'node_modules'))

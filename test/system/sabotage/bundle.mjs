@@ -76,7 +76,7 @@ async function writeBundle(mutant, entry, file) {
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     packages: 'external',
     define,

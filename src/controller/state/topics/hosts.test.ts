@@ -65,8 +65,8 @@ test('in any cluster, replicas are on distinct hosts, spread over the racks, and
       }
     }
     for (const own of grouped(active, (it) => it.host).values()) {
-      assert.ok(spread(own.map(({ id }) => placement.replicas.filter((it) => it[0] === id).length)) <= 1, `seed ${seed}`)
-      assert.ok(spread(own.map(({ id }) => placement.replicas.filter((it) => it.includes(id)).length)) <= 1, `seed ${seed}`)
+      assert.ok(spread(own.map(({ id }): number => placement.replicas.filter((it) => it[0] === id).length)) <= 1, `seed ${seed}`)
+      assert.ok(spread(own.map(({ id }): number => placement.replicas.filter((it) => it.includes(id)).length)) <= 1, `seed ${seed}`)
     }
   }
 })

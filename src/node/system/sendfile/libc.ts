@@ -13,7 +13,7 @@ const signatures = {
   mincore: { arguments: ['i64', 'u64', 'pointer'], return: 'i32' },
   munmap: { arguments: ['i64', 'u64'], return: 'i32' },
   getpagesize: { arguments: [], return: 'i32' },
-}
+} as const
 /** musl also answers to this name. */
 const libcName = 'libc.so.6'
 
@@ -38,8 +38,7 @@ const trialCalls: Record<ResidencyCall, string> = {
 }
 
 export function openLibc(): Libc {
-  const ffi = process.getBuiltinModule('node:ffi') as { dlopen(name: string, functions: typeof signatures): Libc }
-  return ffi.dlopen(libcName, signatures)
+  return process.getBuiltinModule('node:ffi').dlopen(libcName, signatures)
 }
 
 /** A seccomp filter may kill a process for a system call that it does not list, so a child process tries them first. They may still fail. */
