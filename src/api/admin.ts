@@ -1,5 +1,4 @@
 import { describeCluster } from '../admin/cluster.ts'
-import { asyncDispose } from '../base/async-dispose.ts'
 import { AdminClient } from '../network/client/admin-client.ts'
 import { clientPorts } from '../node/system/client-ports.ts'
 import { clearInterval, setInterval } from '../node/system/real-timers.ts'
@@ -80,6 +79,6 @@ export async function openAdmin(options: AdminOptions): Promise<Admin> {
     drain: bound(operations.drain),
     undrain: bound(operations.undrain),
     close,
-    [asyncDispose]: close,
+    [Symbol.asyncDispose]: close,
   }
 }

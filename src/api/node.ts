@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { optional } from '../client/arguments/checks.ts'
-import { asyncDispose } from '../base/async-dispose.ts'
 import { OdradekError } from '../base/odradek-error.ts'
 import type { Millis } from '../base/units.ts'
 import type { StartedNode, StartRequest } from '../node/embedded/run-embedded.ts'
@@ -52,7 +51,7 @@ export async function spawnNode(given: Properties, options: NodeOptions | undefi
   // An application that does not watch `exited` still learns of the failure.
   void node.exited.then((failure) => failure && onLog({ level: 'error', event: 'node-failed', message: failure.message, fields: {} }))
   const { exited, stop } = node
-  return { ...started, bootstrapServers: [...started.bootstrapServers], exited, stop, [asyncDispose]: stop }
+  return { ...started, bootstrapServers: [...started.bootstrapServers], exited, stop, [Symbol.asyncDispose]: stop }
 }
 
 class NodeProcess {

@@ -1,15 +1,8 @@
-let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined
-
 /**
  * Frees a buffer's memory now, and leaves all its views empty. A slice of a larger allocation is left to the garbage collector. That
  * collector frees buffers late, and in an idle process perhaps never.
  */
 export function freeMemory({ buffer, length }: Buffer): void {
   if (length === 0 || length !== buffer.byteLength || !(buffer instanceof ArrayBuffer)) return
-  // Node 20 lacks `ArrayBuffer.transfer`. A closed port takes the transferred memory, and drops it.
-  if (closedPort === undefined) {
-    closedPort = new MessageChannel().port1
-    closedPort.close()
-  }
-  closedPort.postMessage(null, [buffer])
+  buffer.transfer(0)
 }

@@ -1,13 +1,12 @@
-import nodeModule from 'node:module'
+import type nodeModule from 'node:module'
 import { runInThisContext } from 'node:vm'
 
 /**
  * Node's own `createRequire`. webpack replaces a direct call with `undefined`. Jest has its own, which under jsdom picks a package's build
- * for browsers. Node 21 to 22.2 lack `getBuiltinModule`.
+ * for browsers.
  */
 export function requireFrom(file: string): NodeJS.Require {
-  const original = runInThisContext('process.getBuiltinModule?.("node:module")') as typeof nodeModule | undefined
-  return (original ?? nodeModule).createRequire(file)
+  return (runInThisContext('process.getBuiltinModule("node:module")') as typeof nodeModule).createRequire(file)
 }
 
 let mainFile: string | undefined

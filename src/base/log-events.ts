@@ -201,7 +201,6 @@ export const logEvents = {
     'directory-lock-unavailable': 'The kernel lock is unavailable, so only a pid file protects the directory. It does not exclude Kafka.',
     'directory-fsync-unsupported': 'The file system cannot fsync directories. Use a local file system.',
     'file-busy': 'On Windows, a file that is in use delays work. Exclude the log directories from scanners and sync clients.',
-    'disk-block-size-unknown': 'The block size is unknown, so free space may be overestimated.',
     'ballast-given-up': 'The ballast file was deleted so that metadata could be written. Free disk space.',
     'ballast-not-taken': 'The ballast file could not be created.',
     'log-directory-incomplete':

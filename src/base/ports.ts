@@ -410,6 +410,3 @@ export interface Log {
   readonly levels?: LogLevels
   write(level: LogLevel, event: LogEvent, message: string, fields?: Readonly<Record<string, string | number | boolean | null>>): void
 }
-
-/** Called before a one-off burst of repetitive work, such as opening 1,000 partitions. Call the returned function when the burst ends. */
-export type OnBurst = () => () => void

@@ -1,6 +1,5 @@
 // The Client object over ports. node/ checks its arguments, and the simulator uses it directly.
 import { assert } from '../base/assert.ts'
-import { asyncDispose } from '../base/async-dispose.ts'
 import { OdradekError } from '../base/odradek-error.ts'
 import { sleep } from '../base/time-slices.ts'
 import type { Millis } from '../base/units.ts'
@@ -90,7 +89,7 @@ export async function openClient(ports: PeerPorts, options: ClientOptions): Prom
     work: (...given: readonly unknown[]) => client.work(workCallOf(given)),
     transaction: client.transaction,
     close,
-    [asyncDispose]: () => close(),
+    [Symbol.asyncDispose]: () => close(),
   }
 }
 
@@ -346,7 +345,7 @@ class OpenClient {
     this.subscribers.set(closeWithin, awaitsCallers)
     signal?.addEventListener('abort', onAbort)
     if (signal?.aborted === true) onAbort()
-    return [subscriber, { ready: subscriber.ready, close, [asyncDispose]: () => close() }]
+    return [subscriber, { ready: subscriber.ready, close, [Symbol.asyncDispose]: () => close() }]
   }
 
   /** Decodes inside the handler, so that a record that cannot be decoded is the handler's failure. */

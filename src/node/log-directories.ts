@@ -1,9 +1,8 @@
 import { dirname, join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
 import { shellQuoted } from '../base/shell-quoted.ts'
-import { burstPartitionsMin } from '../broker/context/broker-options.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
+import { CheckpointError, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { readOnlyAdvice } from './failures.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
@@ -128,18 +127,6 @@ export function lockWorkingDirectories(lock: (path: string) => void, config: Ser
     }
   }
   lockDirectories(lockUnlessDiskFailed, config)
-}
-
-/** Whether this start opens many partitions after a clean shutdown, so that each of them needs almost no reading. */
-export function isLargeCleanStart(disk: Disk, { logDirs }: ServerConfig): boolean {
-  try {
-    const names = logDirs.map((directory) => disk.list(directory))
-    return names.every((it) => it.includes(cleanShutdownName)) && names.flat().length >= burstPartitionsMin
-  } catch (error) {
-    // The error is reported when the broker opens the directory.
-    if (error instanceof DiskError) return false
-    throw error
-  }
 }
 
 /** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */

@@ -19,7 +19,7 @@ import { saveCodeCacheWhenWarm } from './bundle/bundle-loader.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
-import { checkDirectories, directoriesOf, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
+import { checkDirectories, directoriesOf, type Identities, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import { writeCertificateMetrics } from './metrics/certificate-metrics.ts'
 import type { Scraper } from './metrics/scraper.ts'
@@ -32,7 +32,6 @@ import { awaitDelayedChanges, busyRetryMs } from './system/busy-files/recovery.t
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { diskActivity } from './system/disk-activity.ts'
-import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
 import { divideThreadPool } from './system/slots.ts'
 import { threadPoolSize } from './system/thread-pool.ts'
@@ -130,7 +129,6 @@ export class NodeRun {
     const identities = this.checkStorage()
     if (ports.busyFiles === null) this.lockDirectories()
     collectPeriodically(ports.clock, () => largeFrames.hasUncounted)
-    const optimize = isLargeCleanStart(ports.disk, config) ? suspendOptimizer() : null
     // Start both concurrently. The broker waits for the cluster metadata anyway.
     const starting = [this.startController(identities), this.startBroker(resourcesPath)]
     try {
@@ -139,7 +137,6 @@ export class NodeRun {
       // Loading code and logs blocks the event loop, which is harmless before the node is in service.
       watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
     } finally {
-      optimize?.()
       // If one role fails, a later failure of the other must not become an unhandled rejection.
       for (const part of starting) part.catch(() => {})
     }

@@ -6,7 +6,6 @@ import type { MetricWriter } from '../base/metrics/writer.ts'
 import type { BrokerIdRequest, GeneratedBrokerId } from '../metadata/zookeeper/quorum/generated-broker-id.ts'
 import { childOfEnvironment } from './brokers/child.ts'
 import { withEnsembleDialer } from './ensemble-dialer.ts'
-import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
 import { heapLimitBytes } from './system/heap-limit.ts'
 
@@ -36,7 +35,6 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     onFatal,
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     restarts: childOfEnvironment()?.restarts ?? 0,
-    onBurst: suspendOptimizer,
     readClientProperties: async (path: string) => (await import('./client-properties.ts')).readClientProperties(path, process.env),
     createSchemaAnalyzer: async (stopped) =>
       (await import('./schema-analyzer.ts')).schemaAnalyzer(ports.clock, stopped, config.memory.codecHeapBytes),

@@ -1,6 +1,6 @@
 // @needs own-process
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -11,7 +11,7 @@ import { readBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { StartProblem } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
-import { checkDirectories, isLargeCleanStart, lockDirectories, lockExistingDirectories, lockWorkingDirectories } from './log-directories.ts'
+import { checkDirectories, lockDirectories, lockExistingDirectories, lockWorkingDirectories } from './log-directories.ts'
 import { systemPorts } from './system/ports.ts'
 import { readProperties } from './properties-file.ts'
 import { loadServerConfig } from './server-properties.ts'
@@ -217,21 +217,4 @@ test('a read-only directory is explained by its mount and the unit, not by its o
     assert.match(message, /^\/disk2\/odradek\S* is on a read-only file system.*ReadWritePaths=.*restart the service/)
     assert.equal(exitCode, 70)
   }
-})
-
-test('a start counts as a large clean start with 200 partitions and a clean shutdown of every log directory', (t) => {
-  const { path } = node(t)
-  const config = loadServerConfig(path, [], log)
-  const [first = '', second = ''] = config.logDirs
-  for (const directory of config.logDirs) {
-    mkdirSync(directory)
-    for (let partition = 0; partition < 100; partition++) mkdirSync(join(directory, `many-${partition}`))
-  }
-  assert.equal(isLargeCleanStart(ports.disk, config), false)
-  writeFileSync(join(first, '.kafka_cleanshutdown'), '')
-  assert.equal(isLargeCleanStart(ports.disk, config), false)
-  writeFileSync(join(second, '.kafka_cleanshutdown'), '')
-  assert.equal(isLargeCleanStart(ports.disk, config), true)
-  rmSync(second, { recursive: true })
-  assert.equal(isLargeCleanStart(ports.disk, config), false)
 })

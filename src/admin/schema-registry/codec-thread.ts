@@ -9,7 +9,6 @@ import { BoundedCache } from '../../base/bounded-cache.ts'
 import { type CodecTask, convert } from './conversions.ts'
 import type { Schema } from '../../client/registry/registry-client.ts'
 import type { Problem } from './schema-cache.ts'
-import { ownStatPath } from './thread-cpu.ts'
 
 /** For the built-in registry. The result is JSON. */
 export type AnalysisTask = { readonly type: 'analyze' } & (
@@ -75,4 +74,4 @@ parentPort?.on('message', (tasks: readonly ThreadTask[]) => {
   Atomics.store(runningTask, 0, -1)
   parentPort?.postMessage(results)
 })
-parentPort?.postMessage(ownStatPath())
+parentPort?.postMessage('ready')

@@ -5,7 +5,6 @@ import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { CodecResult, ThreadTask } from './codec-thread.ts'
 import type { Problem } from './schema-cache.ts'
-import { cpuTimeMs } from './thread-cpu.ts'
 import { unlimitedMemory } from '../../config/memory-plan.ts'
 
 export const taskTimeoutMs: Millis = 5_000
@@ -23,6 +22,14 @@ export class StarvedThreadError extends Error {
   override readonly name = 'StarvedThreadError'
 }
 
+/** The request interrupts the thread, so a busy one responds too. Null if the thread has ended. */
+function cpuTimeMs(worker: Worker): Promise<Millis | null> {
+  return worker.cpuUsage().then(
+    ({ user, system }) => (user + system) / 1000,
+    () => null,
+  )
+}
+
 /** Runs codecs in a thread with time and memory limits, because schemas and records are untrusted. The thread ends when it is idle. */
 export class CodecWorker {
   private readonly clock: Clock
@@ -31,7 +38,6 @@ export class CodecWorker {
   private readonly runningTask = new Int32Array(new SharedArrayBuffer(4))
   private readonly cpuLimitMs: Millis | null
   private worker: Worker | null = null
-  private statPath: string | null = null
   private idleTimer: Timer | null = null
   private last: Promise<unknown> = Promise.resolve()
 
@@ -75,7 +81,7 @@ export class CodecWorker {
       this.closed.throwIfAborted()
       const worker = this.worker ?? (await this.start())
       Atomics.store(this.runningTask, 0, 0)
-      timer = this.watch((reason) => abort.abort(reason))
+      timer = this.watch(worker, (reason) => abort.abort(reason))
       worker.postMessage(tasks)
       const [results] = (await once(worker, 'message', { signal: abort.signal })) as [CodecResult[]]
       worker.unref()
@@ -95,22 +101,31 @@ export class CodecWorker {
     }
   }
 
-  private watch(onLimit: (reason?: StarvedThreadError) => void): Pick<Timer, 'cancel'> {
-    const { cpuLimitMs, statPath } = this
+  private watch(worker: Worker, onLimit: (reason?: StarvedThreadError) => void): Pick<Timer, 'cancel'> {
+    const { cpuLimitMs } = this
     const periodMs = cpuLimitMs ?? taskTimeoutMs
-    const startCpuMs = cpuLimitMs === null ? null : cpuTimeMs(statPath)
-    const check = (periods: number): void => {
-      // After a stall of this thread, timers run before the message with the results.
-      if (Atomics.load(this.runningTask, 0) === -1) return
+    const startCpuMs = cpuLimitMs === null ? null : cpuTimeMs(worker)
+    let isCancelled = false
+    // After a stall of this thread, timers run before the message with the results.
+    const hasEnded = (): boolean => isCancelled || Atomics.load(this.runningTask, 0) === -1
+    const check = async (periods: number): Promise<void> => {
+      if (hasEnded()) return
       if (cpuLimitMs === null) return onLimit()
-      const usedMs = startCpuMs === null ? 0 : (cpuTimeMs(statPath) ?? 0) - startCpuMs
+      const [fromMs, toMs] = await Promise.all([startCpuMs, cpuTimeMs(worker)])
+      if (hasEnded() || fromMs === null || toMs === null) return
+      const usedMs = toMs - fromMs
       if (usedMs >= cpuLimitMs) return onLimit()
       if (periods >= periodsMax) return onLimit(new StarvedThreadError())
       const delayMs = Math.max(periodMs - usedMs, periodMs / 5)
-      timer = this.clock.after(delayMs, () => check(periods + delayMs / periodMs))
+      timer = this.clock.after(delayMs, () => void check(periods + delayMs / periodMs))
     }
-    let timer = this.clock.after(periodMs, () => check(1))
-    return { cancel: () => timer.cancel() }
+    let timer = this.clock.after(periodMs, () => void check(1))
+    return {
+      cancel() {
+        isCancelled = true
+        timer.cancel()
+      },
+    }
   }
 
   private async start(): Promise<Worker> {
@@ -118,8 +133,7 @@ export class CodecWorker {
     // An error event without a listener would stop the process.
     const worker = new Worker(new URL('./codec-thread.js', import.meta.url), options).on('error', () => {})
     this.worker = worker
-    const [statPath] = (await once(worker, 'message', { signal: this.closed })) as [string | null]
-    this.statPath = statPath
+    await once(worker, 'message', { signal: this.closed })
     return worker
   }
 

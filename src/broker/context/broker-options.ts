@@ -1,4 +1,3 @@
-import type { OnBurst } from '../../base/ports.ts'
 import type { ClientProperties } from '../../config/client-security.ts'
 import type { JournalLimits } from '../../log/journal/types.ts'
 import type { MetadataObserver, ObservedCluster } from '../../metadata/quorum/metadata-observer.ts'
@@ -17,7 +16,6 @@ export interface BrokerOptions {
   readonly readClientProperties?: (path: string) => Promise<ClientProperties>
   /** How often the supervisor of `odradek server --brokers N` has restarted this broker. */
   readonly restarts?: number
-  readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   readonly journalLimits?: Partial<JournalLimits>
   /** Maximum number of metadata records decoded, of replicas updated or added to a fetch, and of background steps, per time slice. */
@@ -37,6 +35,3 @@ export interface LongAppendOptions {
   readonly fromBytes: number
   readonly pieceBytes: number
 }
-
-/** This many new partitions count as a burst for `onBurst`: opening them dominates the node's work for a while. */
-export const burstPartitionsMin = 200

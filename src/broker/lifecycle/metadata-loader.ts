@@ -1,10 +1,9 @@
-import type { Clock, OnBurst, Timer } from '../../base/ports.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
-import { burstPartitionsMin } from '../context/broker-options.ts'
 
 /**
  * A time slice also ends on its deadline: before the JIT has warmed up, decoding is ten times slower. Each yield idles for a millisecond,
@@ -15,8 +14,6 @@ const recordsPerSliceDefault = 2_000
 export interface MetadataLoaderOptions {
   /** Maximum number of records decoded per time slice. */
   readonly metadataPerSlice?: number
-  /** A burst begins when a large batch turns out to create partitions, and ends when the queue is empty. A failover is no burst. */
-  readonly onBurst?: OnBurst
 }
 
 /** A batch or a snapshot. */
@@ -37,27 +34,20 @@ export class MetadataLoader {
   private readonly clock: Clock
   private readonly apply: Apply
   private readonly recordsPerSlice: number
-  private readonly onBurst: OnBurst | undefined
-  private endBurst: (() => void) | undefined
   private queue: QueuedRecords[] = []
   private timer: Timer | null = null
 
-  constructor(clock: Clock, apply: Apply, { metadataPerSlice = recordsPerSliceDefault, onBurst }: MetadataLoaderOptions) {
+  constructor(clock: Clock, apply: Apply, { metadataPerSlice = recordsPerSliceDefault }: MetadataLoaderOptions) {
     this.clock = clock
     this.apply = apply
     this.recordsPerSlice = metadataPerSlice
-    this.onBurst = onBurst
   }
 
   enqueue(batch: CommittedBatch): void {
     const records: MetadataRecord[] = []
-    const isLarge = batch.lastOffset - batch.baseOffset >= burstPartitionsMin
     this.queue.push({
       values: batch.values[Symbol.iterator](),
-      onRecord: (record) => {
-        records.push(record)
-        if (isLarge && record.type === 'partition') this.endBurst ??= this.onBurst?.()
-      },
+      onRecord: (record) => void records.push(record),
       onEnd: () => this.apply(batch, records),
     })
     if (this.timer === null) this.runSlice()
@@ -84,12 +74,6 @@ export class MetadataLoader {
     this.queue = []
     this.timer?.cancel()
     this.timer = null
-    this.onQueueEmpty()
-  }
-
-  private onQueueEmpty(): void {
-    this.endBurst?.()
-    this.endBurst = undefined
   }
 
   private runSlice(): void {
@@ -108,6 +92,5 @@ export class MetadataLoader {
       this.queue.shift()
       next.onEnd()
     }
-    this.onQueueEmpty()
   }
 }

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { DiskError, isOutOfSpace, type Log, type OnBurst, type Timer } from '../../base/ports.ts'
+import { DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_NODE, type NodeId, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { lowersRetention } from '../../log/log-config.ts'
@@ -60,7 +60,6 @@ export interface HostedPartitionsOptions {
   readonly log: Log
   /** A log could not be opened or created because the directory is full. The owner must call `openMissing` once there is free space. */
   readonly onOutOfSpace: (directory: LogDirectory) => void
-  readonly onBurst: OnBurst | undefined
   readonly assignmentsPerSlice: number | undefined
 }
 
@@ -89,7 +88,7 @@ export class HostedPartitions {
 
   constructor(options: HostedPartitionsOptions) {
     this.options = options
-    this.openQueue = new OpenQueue(options.deps.clock, options.onBurst)
+    this.openQueue = new OpenQueue(options.deps.clock)
     this.removals = new RemovalQueue(options.deps.clock)
     this.assignmentQueue = new AssignmentQueue(options.deps.clock, (it) => this.assignCurrent(it), options.assignmentsPerSlice)
     this.brokerChangeQueue = new AssignmentQueue(options.deps.clock, notifyOfBrokers, options.assignmentsPerSlice)

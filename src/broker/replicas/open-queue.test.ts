@@ -2,27 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBudget } from '../../base/concurrency/background-budget.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { burstPartitionsMin } from '../context/broker-options.ts'
 import { OpenQueue } from './open-queue.ts'
 
-/** Opens topics with these partition counts, one after another, and returns the events in order. */
-async function eventsOf(...topics: readonly number[]): Promise<(number | string)[]> {
+test('partitions open in order, and other work runs in between', async () => {
   const clock = new ManualClock()
   const events: (number | string)[] = []
-  const queue = new OpenQueue(clock, () => {
-    events.push('burst')
-    return () => events.push('done')
-  })
-  for (const count of topics) {
-    for (let partition = 0; partition < count; partition++) queue.add(() => Promise.resolve().then(() => void events.push(partition)))
-    clock.after(0, () => events.push('others'))
-    await clock.advance(100)
-  }
-  return events
-}
-
-test('partitions open in order, and other work runs in between', async () => {
-  const events = await eventsOf(50)
+  const queue = new OpenQueue(clock)
+  for (let partition = 0; partition < 50; partition++) queue.add(() => Promise.resolve().then(() => void events.push(partition)))
+  clock.after(0, () => events.push('others'))
+  await clock.advance(100)
   assert.deepEqual(
     events.filter((it) => it !== 'others'),
     [...Array(50).keys()],
@@ -30,19 +18,10 @@ test('partitions open in order, and other work runs in between', async () => {
   assert.ok(events.indexOf('others') < events.indexOf(49))
 })
 
-test('a burst is reported once when many partitions are queued, and ends when the last one is open', async () => {
-  const last = 2 * burstPartitionsMin - 1
-  const events = await eventsOf(last + 1, 10, last + 1)
-  assert.deepEqual(
-    events.filter((it) => it === 'burst' || it === 'done' || it === last),
-    ['burst', last, 'done', 'burst', last, 'done'],
-  )
-})
-
 test('beside clients, only start-up and a long queue get more than the usual share of the time', async () => {
   const clock = new ManualClock()
   createBudget(clock, { share: () => 0.25, traffic: () => clock.mono() })
-  const queue = new OpenQueue(clock, undefined)
+  const queue = new OpenQueue(clock)
   const lastPauseMs = async (count: number, drains = false) => {
     const times = new Set<number>()
     for (let partition = 0; partition < count; partition++) queue.add(() => Promise.resolve(void times.add(clock.mono())))

@@ -1,6 +1,5 @@
 import { type BackgroundBudget, budgetOf } from '../../base/concurrency/background-budget.ts'
-import type { Clock, OnBurst } from '../../base/ports.ts'
-import { burstPartitionsMin } from '../context/broker-options.ts'
+import type { Clock } from '../../base/ports.ts'
 
 /** Maximum partitions opened per time slice, however fast they open. */
 const perSliceMax = 32
@@ -10,15 +9,12 @@ const longQueueMin = 1_000
 /** Opens partitions one at a time, in FIFO order. A large topic takes many time slices, and requests are served between them. */
 export class OpenQueue {
   private readonly budget: BackgroundBudget
-  private readonly onBurst: OnBurst | undefined
   /** A set, because `shift` copies an array of tens of thousands of entries. */
   private readonly waiting = new Set<{ readonly open: () => Promise<void> }>()
   private running: Promise<void> | null = null
-  private endBurst: (() => void) | undefined
 
-  constructor(clock: Clock, onBurst: OnBurst | undefined) {
+  constructor(clock: Clock) {
     this.budget = budgetOf(clock)
-    this.onBurst = onBurst
   }
 
   /** More partitions are queued than one time slice can open. */
@@ -32,7 +28,6 @@ export class OpenQueue {
 
   add(open: () => Promise<void>): void {
     this.waiting.add({ open })
-    if (this.waiting.size >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
     if (this.waiting.size > longQueueMin) this.budget.setUrgent(this, true)
     this.running ??= this.openAll()
   }
@@ -57,7 +52,5 @@ export class OpenQueue {
     }
     this.budget.setUrgent(this, false)
     this.running = null
-    this.endBurst?.()
-    this.endBurst = undefined
   }
 }

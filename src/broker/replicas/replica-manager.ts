@@ -119,7 +119,6 @@ export class ReplicaManager {
       disposal: new LogDisposal(context, this.deletedLogs),
       log: ports.log,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
-      onBurst: options.onBurst,
       assignmentsPerSlice: options.metadataPerSlice,
     })
     this.flushClaim = new FlushClaimKeeper(context, (topic) => this.hosted.reconfigure(topic))

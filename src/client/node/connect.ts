@@ -2,7 +2,6 @@ import { setMainFile } from '../../base/lazy-package.ts'
 import { optional } from '../arguments/checks.ts'
 import { connectionKeys, connectionOf, withIgnoredKeys } from './connection-options.ts'
 import { check } from '../arguments/library-checks.ts'
-import { asyncDispose } from '../../base/async-dispose.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { ignoredRegistryKeys } from '../../config/ignored-security-keys.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
@@ -143,7 +142,7 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
       return await traceTransaction(traced, checked.id, () => client.transaction(work, checked))
     },
     close: (it) => client.close(checkClose(it)),
-    [asyncDispose]: () => client.close(),
+    [Symbol.asyncDispose]: () => client.close(),
   }
 }
 

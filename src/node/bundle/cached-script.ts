@@ -31,7 +31,7 @@ export class CachedScript {
   /** Stores the functions that have been compiled so far, unless a valid cache exists. Never rejects. */
   async maybeSave(): Promise<void> {
     if (this.state !== 'missing' && this.state !== 'invalid') return
-    // The V8 flags change while the optimizer is suspended.
+    // A cache is valid only for the V8 flags in its name.
     if (cachedDataVersionTag() !== this.v8Tag) return
     try {
       if (this.state === 'invalid') await rm(this.cachePath, { force: true })

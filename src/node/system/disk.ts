@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   unlinkSync,
   writeSync,
@@ -26,7 +27,6 @@ import { systemDescriptors } from './descriptors.ts'
 import { type FileLock, lockFile } from './directory-lock.ts'
 import { DirectorySync } from './directory-sync.ts'
 import { runBlocking, runAsync } from './disk-errors.ts'
-import { DiskSpace } from './disk-space.ts'
 import { fileStamp } from './file-stamp.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
@@ -52,7 +52,6 @@ export class SystemDisk implements Disk {
   private readonly buffers: SendBuffers
   private readonly log: Pick<Log, 'write'>
   private readonly directorySync: DirectorySync
-  private readonly diskSpace: DiskSpace
   private knownBootId: string | null = null
   private estimatesBootId = false
   private waitsForBusyFiles = process.platform === 'win32'
@@ -63,7 +62,6 @@ export class SystemDisk implements Disk {
     this.buffers = buffers
     this.log = log
     this.directorySync = new DirectorySync(log)
-    this.diskSpace = new DiskSpace(log)
   }
 
   bufferToSend(bytes: number): Buffer {
@@ -184,7 +182,9 @@ export class SystemDisk implements Disk {
   }
 
   space(path: string): { readonly free: number; readonly total: number } {
-    return runBlocking('statfs', path, () => this.diskSpace.measure(path))
+    // Blocks are counted in `frsize`. `bsize` is the preferred transfer size, which is 256 times larger on a Docker Desktop bind mount.
+    const { frsize, blocks, bavail } = runBlocking('statfs', path, () => statfsSync(path))
+    return { free: bavail * frsize, total: blocks * frsize }
   }
 
   /**

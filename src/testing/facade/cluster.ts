@@ -1,6 +1,5 @@
 import { optional, timeoutMsDefault } from '../../client/arguments/checks.ts'
 import { int32Max, ranges } from '../../client/arguments/values.ts'
-import { asyncDispose } from '../../base/async-dispose.ts'
 import type { TopicPartition } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { Broker, Cluster, ClusterEvents, SecureCluster } from '../types.ts'
@@ -79,7 +78,7 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
     advanceClock: async (ms) => worker.call('advanceClock', check.duration('ms', ms, 0, advanceMsMax)),
     heal: async (options) => worker.call('heal', timeoutOf('heal', options)),
     stop,
-    [asyncDispose]: stop,
+    [Symbol.asyncDispose]: stop,
   }
 }
 
