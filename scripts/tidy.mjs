@@ -151,7 +151,6 @@ const NODE_MODULES_ALLOWED = {
 /** Files that choose or load a package or its binary, which is not I/O, and the Node modules that each needs for it. */
 const CODE_LOADERS = new Map([
   ['base/lazy-package.ts', ['node:module', 'node:vm']],
-  ['protocol/compression/libzstd.ts', ['node:fs']],
   ['protocol/records/native-crc32c.ts', ['node:fs']],
 ])
 

@@ -4,7 +4,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, uti
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { dist, root } from './paths.mjs'
-import { embedZstdDecoder, zstdDecoderSource } from './zstd-decoder.mjs'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 
@@ -75,7 +74,6 @@ export function compileFiles(checkout, names) {
     outdir: 'dist',
     platform: 'node',
     target: 'node26',
-    define: names.includes(zstdDecoderSource) ? embedZstdDecoder(join(checkout, 'dist')) : {},
     sourcemap: true,
     sourcesContent: false,
     logLevel: 'silent',

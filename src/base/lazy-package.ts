@@ -5,7 +5,7 @@ import { runInThisContext } from 'node:vm'
  * Node's own `createRequire`. webpack replaces a direct call with `undefined`. Jest has its own, which under jsdom picks a package's build
  * for browsers.
  */
-export function requireFrom(file: string): NodeJS.Require {
+function requireFrom(file: string): NodeJS.Require {
   return (runInThisContext('process.getBuiltinModule("node:module")') as typeof nodeModule).createRequire(file)
 }
 
@@ -26,11 +26,6 @@ export function packageLoader(name: string): NodeJS.Require {
   return requireFrom(files.find((file) => resolvesFrom(file, name)) ?? ownFile)
 }
 
-/** The file that the package's name stands for. Throws if the package is missing. */
-export function packageFile(name: string): string {
-  return packageLoader(name).resolve(name)
-}
-
 function resolvesFrom(file: string, name: string): boolean {
   try {
     requireFrom(file).resolve(name)
@@ -47,11 +42,6 @@ export function beforeLoadingPackages(prepare: (name: string) => void): void {
   beforeLoading = prepare
 }
 
-/** Call this before reading any file of a package. */
-export function prepareToLoad(name: string): void {
-  beforeLoading(name)
-}
-
 /**
  * Loads a package on first use. Unlike `import()`, it is synchronous, opens one file at a time, and tries again after a failure. `toError`
  * converts that failure.
@@ -60,7 +50,7 @@ export function lazyPackage<T>(name: string, toError: (error: unknown) => unknow
   let loaded: T | undefined
   return () => {
     if (loaded === undefined) {
-      prepareToLoad(name)
+      beforeLoading(name)
       try {
         loaded = packageLoader(name)(name) as T
       } catch (error) {

@@ -11,7 +11,7 @@ import { root } from '../rig/peers.mjs'
 import { temporaryDirectory, until } from '../rig/processes.mjs'
 
 /** Each further package slows every start. Load it on first use with `lazyPackage` or `import()`. */
-const packagesAtStart = /^(commander|properties-file|@node-rs\/crc32.*|fs-native-extensions|require-addon|which-runtime|bare-.*)$/
+const packagesAtStart = /^(commander|properties-file|@node-rs\/crc32-sse42|fs-native-extensions|require-addon|which-runtime|bare-.*)$/
 const lazyBuiltIns = ['node:http2', 'node:https', 'node:tls']
 /** Files and directories of features that are switched off or not yet used. */
 const lazySources = [

@@ -1,7 +1,7 @@
 import { constants, crc32, deflateRawSync } from 'node:zlib'
 import { MalformedError } from '../reader.ts'
-import { Inflater } from './inflater.ts'
 import type { Output } from './output.ts'
+import { createStepDecoder, type StepDecoder } from './step-decoder.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
 /** Magic, deflate, no flags, no time, unknown operating system (RFC 1952). */
@@ -25,13 +25,13 @@ const compressWeight = 8
 
 /** Shared by all decompressions: its content is copied out before the next yield. */
 let scratch: Buffer | undefined
-let idleInflater: Inflater | undefined
+let idleInflater: StepDecoder | undefined
 
 /** Reads gzip members as Java's GZIPInputStream does: after the first member, bytes that are not a valid header are ignored. */
 export function* gunzip(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
   let at = headerEnd(bytes, 0)
   if (at === null) throw new MalformedError('gzip: the header is invalid or truncated')
-  const inflater = idleInflater ?? new Inflater()
+  const inflater = idleInflater ?? createStepDecoder('gzip')
   idleInflater = undefined
   try {
     while (at !== null) {
@@ -44,7 +44,7 @@ export function* gunzip(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<
 }
 
 /** Decodes the deflate data at `from`, checks the trailer, and returns the position after it. */
-function* inflateMember(inflater: Inflater, bytes: Buffer, from: number, out: Output, budget: WorkBudget): Sliced<number> {
+function* inflateMember(inflater: StepDecoder, bytes: Buffer, from: number, out: Output, budget: WorkBudget): Sliced<number> {
   const chunk = (scratch ??= Buffer.allocUnsafeSlow(outputStepBytes))
   const outFrom = out.length
   let checksum = 0
@@ -52,7 +52,7 @@ function* inflateMember(inflater: Inflater, bytes: Buffer, from: number, out: Ou
   inflater.reset()
   for (let ended = false; !ended;) {
     const to = Math.min(bytes.length, at + inputStepBytes)
-    const produced = inflater.inflate(bytes, at, to, chunk)
+    const produced = inflater.decode(bytes, at, to, chunk)
     at += inflater.consumedBytes
     if (bytes.length - at < trailerBytes) throw new MalformedError('gzip: the data are truncated')
     ended = at < to && produced < chunk.length

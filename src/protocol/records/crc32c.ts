@@ -1,5 +1,5 @@
 // CRC-32C (Castagnoli), the checksum of a record batch. Native code is several times faster for anything but tiny inputs; it is
-// optional, because a platform without a prebuilt binary must still be able to run.
+// optional, because Bun and Deno may have none.
 import { loadNativeCrc32c, thisHost } from './native-crc32c.ts'
 
 /** Below this size a call into native code costs more than the work. */

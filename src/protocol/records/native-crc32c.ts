@@ -1,5 +1,6 @@
 // Chooses the native implementation of CRC-32C (decision 0009).
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
+import zlib from 'node:zlib'
 import { packageLoader } from '../../base/lazy-package.ts'
 
 export type Checksum = (bytes: Buffer, seed: number) => number
@@ -10,13 +11,13 @@ export interface Host {
   /** The content of /proc/self/maps. Throws if the file is unavailable. */
   memoryMaps(): string
   load(packageName: string): unknown
+  /** The function of `node:zlib`, which Bun and Deno lack. */
+  readonly builtIn: Checksum | null
 }
 
-/** Detects the CPU's features at run time, and therefore calls a function for every 8 bytes. */
-const portablePackage = '@node-rs/crc32'
 /**
- * An alias of the same package's last Linux x64 binary that was compiled for SSE4.2, which is four times as fast. On a CPU without
- * SSE4.2, such as QEMU's default model, loading it can kill the process with SIGILL.
+ * An alias of the last Linux x64 binary of `@node-rs/crc32` that was compiled for SSE4.2, which is four times as fast as Node's function. On
+ * a CPU without SSE4.2, such as QEMU's default model, loading it can kill the process with SIGILL.
  */
 const sse42Package = '@node-rs/crc32-sse42'
 /** Covers the first CPU's flags. The kernel generates the file as it is read, which is slow with many CPUs. */
@@ -34,19 +35,18 @@ export const thisHost: Host = {
   },
   memoryMaps: () => readFileSync('/proc/self/maps', 'latin1'),
   load: (packageName) => packageLoader(packageName)(packageName) as unknown,
+  builtIn: (zlib as { readonly crc32c?: Checksum }).crc32c ?? null,
 }
 
 /** Returns the fastest implementation that is safe on the host and loads, or null if there is none. */
 export function loadNativeCrc32c(host: Host): Checksum | null {
-  for (const name of hasSse42AndGlibc(host) ? [sse42Package, portablePackage] : [portablePackage]) {
-    try {
-      const { crc32c } = host.load(name) as { readonly crc32c?: Checksum }
-      if (crc32c !== undefined) return crc32c
-    } catch {
-      // The binaries are optional dependencies, so any of them may be missing.
-    }
+  if (!hasSse42AndGlibc(host)) return host.builtIn
+  try {
+    return (host.load(sse42Package) as { readonly crc32c: Checksum }).crc32c
+  } catch {
+    // The binary is an optional dependency, so it may be missing.
+    return host.builtIn
   }
-  return null
 }
 
 /** The release archive has the glibc binary on musl systems too, so its presence proves nothing. */

@@ -17,7 +17,7 @@ async function testLibraries(t, project, target) {
   const completes = async (...args) => assert.match(await project.run(args), /^done$/m)
   await t.test(`the client follows a failover, with the native modules for ${target}`, async () => {
     const loaded = await project.run(['failover.cjs'])
-    for (const name of ['crc32', 'lz4-napi']) assert.match(loaded, new RegExp(`${name}\\.${target}\\.node`))
+    assert.match(loaded, new RegExp(`lz4-napi\\.${target}\\.node`))
   })
   await t.test('a secure test cluster with a data directory has every codec', () =>
     completes('cluster.mjs', JSON.stringify({ secure: true, dataDir: 'test-cluster' })),

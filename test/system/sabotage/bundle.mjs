@@ -4,12 +4,10 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import { embedZstdDecoder } from '../../../scripts/lib/zstd-decoder.mjs'
 
 const directory = dirname(fileURLToPath(import.meta.url))
 export const root = dirname(dirname(dirname(directory)))
 const output = join(root, '.build', 'sabotage')
-const define = embedZstdDecoder(output)
 
 /**
  * Applies edits to the text of a source file. @throws Error if a `find` text does not occur exactly once, which means that the mutant is
@@ -79,7 +77,6 @@ async function writeBundle(mutant, entry, file) {
     target: 'node26',
     format: 'esm',
     packages: 'external',
-    define,
     logLevel: 'silent',
     plugins: mutant === null ? [] : [mutation(editedSources(mutant))],
   })
