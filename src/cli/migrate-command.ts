@@ -1,4 +1,4 @@
-import { printable } from '../config/look-alikes.ts'
+import { printable } from '../base/log-text.ts'
 import { findZooKeeperLogin, type ZooKeeperLogin } from '../config/zookeeper-login.ts'
 import { checkOneBrokerForMigration } from '../node/brokers/directories.ts'
 import { exitCodes, StartProblem } from '../node/exit-codes.ts'

@@ -1,3 +1,5 @@
+import { codePointHex } from '../base/log-text.ts'
+
 /** Characters that word processors, web pages and input methods put in place of ASCII. */
 
 const latinByLetter: ReadonlyMap<string, string> = new Map(
@@ -45,14 +47,5 @@ const kinds: readonly (readonly [RegExp, string])[] = [
 /** For example, `a no-break space (U+00A0)`. */
 export function describeCharacter(character: string): string {
   const kind = kinds.find(([pattern]) => pattern.test(character))?.[1] ?? 'a non-ASCII character'
-  return `${kind} (U+${hexOf(character)})`
-}
-
-/** Shows invisible characters as escapes, so that a message stays on one line and cannot control the terminal. */
-export function printable(text: string): string {
-  return text.replace(/\p{Cc}|\p{Cf}|(?! )\p{Z}/gu, (it) => `\\u${hexOf(it)}`)
-}
-
-function hexOf(character: string): string {
-  return (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')
+  return `${kind} (U+${codePointHex(character)})`
 }

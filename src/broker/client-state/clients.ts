@@ -1,6 +1,6 @@
 import { addTo } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import type { Principal } from '../../network/security/principal.ts'
 
 export interface Client {

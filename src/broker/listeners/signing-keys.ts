@@ -2,7 +2,7 @@
 import { brokerFamilies } from '../../base/metrics/families/broker.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { NodeId } from '../../base/units.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import type { SaslListener } from '../../network/server/sasl-listener.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 

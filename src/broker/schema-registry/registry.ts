@@ -1,6 +1,5 @@
 // The built-in schema registry. `SchemaRegistryService` imports this file at the first request.
-import { quoted } from '../../base/log-text.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable, quoted } from '../../base/log-text.ts'
 import { type AuditTrail, success } from '../../network/server/audit/audit-trail.ts'
 import { nameText } from '../../network/server/audit/config-text.ts'
 import { SchemaError } from '../../schemas/codec.ts'

@@ -1,4 +1,4 @@
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 
 export { counted } from '../../admin/counted.ts'
 

@@ -1,6 +1,6 @@
 // Compares the settings of a folder with those of the installed node. Pure.
 import { mayBeSecret } from '../../admin/broker-settings.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import { diffSettings, type SettingChange } from './merge-settings.ts'
 
 /** The folder's configuration as the host last received it. Its differences from the installed one are the edits made on the host. */

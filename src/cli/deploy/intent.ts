@@ -2,7 +2,7 @@
 // directory lacks: keys, secrets, the edits of the folders, and the release's files.
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import { mistakeIn } from '../../config/unknown-names.ts'
 import { withoutUnit } from '../../config/value-units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'

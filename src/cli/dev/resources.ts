@@ -4,7 +4,7 @@ import { changeText, fitToBrokers, withOptions, withoutUser } from '../../admin/
 import type { DeclaredTopic, Resources } from '../../admin/resources/declared.ts'
 import { loadResources } from '../../admin/resources/file/load.ts'
 import { warningsOf } from '../../admin/resources/report.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import type { SaslSettings } from '../../config/sasl-settings.ts'
 import { scramMechanisms, scramMechanismTypes } from '../security/sasl/scram-credential.ts'
 import type { ScramCredential, ScramMechanism } from '../security/sasl/scram-keys.ts'

@@ -3,7 +3,7 @@ import type { LogEvent } from '../../base/log-events.ts'
 import { LogLevels } from '../../base/log-levels.ts'
 import type { Log, LogLevel } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 
 type Fields = Readonly<Record<string, string | number | boolean | null>>
 

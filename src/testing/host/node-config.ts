@@ -4,7 +4,7 @@ import { isPluginConfig, listenerOverride } from '../../config/broker-configs.ts
 import { intMax } from '../../config/config-key.ts'
 import { developmentPreset } from '../../config/development-preset.ts'
 import { brokerKey } from '../../config/layers.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import { parseServerConfig } from '../../config/parse-server-config.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { adviceFor } from '../../config/unknown-names.ts'

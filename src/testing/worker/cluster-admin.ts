@@ -9,7 +9,7 @@ import { type Millis, NO_OFFSET, type NodeId, type Offset, type TopicPartition }
 import { AdminClient, type RetryOptions } from '../../network/client/admin-client.ts'
 import { AdminError, check, isRetriableError } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
-import { printable } from '../../config/look-alikes.ts'
+import { printable } from '../../base/log-text.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { resolvePosition } from '../../client/records/positions.ts'

@@ -1,4 +1,4 @@
-import { printable } from '../../../config/look-alikes.ts'
+import { printable } from '../../../base/log-text.ts'
 import { RefusalLimiter } from '../../../network/server/audit/refusal-limiter.ts'
 import { ApiError } from '../api/errors.ts'
 import type { Caller } from './caller.ts'

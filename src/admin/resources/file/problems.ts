@@ -1,6 +1,6 @@
 // Collects the problems of resource files, so that one error lists them all.
 import { grouped } from '../../../base/grouped.ts'
-import { printable } from '../../../config/look-alikes.ts'
+import { printable } from '../../../base/log-text.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 
 export type Path = readonly unknown[]

@@ -5,7 +5,7 @@ import { type Millis, NEVER, type Offset, partitionName } from '../../../base/un
 import { readBatch } from '../../../log/both-tiers.ts'
 import { RemoteTimeoutError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import { deadLetterKeys as keys, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
-import { printable } from '../../../config/look-alikes.ts'
+import { printable } from '../../../base/log-text.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { deadLetterFamilies as families } from '../../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../../base/metrics/writer.ts'

@@ -9,7 +9,7 @@ import {
   deadLetterTopicOf,
   reservedTopicPrefix,
 } from '../../../config/dead-letter-configs.ts'
-import { printable } from '../../../config/look-alikes.ts'
+import { printable } from '../../../base/log-text.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isValidTopicName } from '../../../protocol/topic-names.ts'

@@ -1,7 +1,6 @@
-import { truncated } from '../../../base/log-text.ts'
+import { printable, truncated } from '../../../base/log-text.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { NodeId } from '../../../base/units.ts'
-import { printable } from '../../../config/look-alikes.ts'
 import type { AuditEntry } from '../../../protocol/messages/describe-audit-trail.ts'
 import type { RequestContext } from '../handlers.ts'
 import { RefusalLimiter } from './refusal-limiter.ts'
