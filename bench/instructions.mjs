@@ -1,12 +1,11 @@
 // Counts the machine instructions of each operation under valgrind, beside the last release. A busy machine hardly changes the counts.
-// It needs Linux, valgrind, Node 26 and a built checkout, and takes about a minute for each operation and build.
+// It needs Linux, valgrind and a built checkout, and takes about a minute for each operation and build.
 //   node bench/instructions.mjs
 //   --only single,job       the operations: batch, single, durable, fetch, consume, job
 //   --baseline ../old/dist  another build or release to compare with, or "none"
 //   --functions 40          also lists the functions with the most instructions of their own
 // The exit status is 1 if an operation needs over 3 % more instructions than in the last release, without a stated reason.
 import { resolve } from 'node:path'
-import { getHeapStatistics } from 'node:v8'
 import { exitWithUsage, optionsOf } from '../scripts/lib/options.mjs'
 import { dist } from '../test/rig/build.mjs'
 import { onPath } from '../test/rig/peers.mjs'
@@ -25,7 +24,6 @@ const functionCount = Number(options.functions)
 if (!names.every((it) => Object.hasOwn(operations, it))) exitWithUsage(`--only must be among ${Object.keys(operations).join()}`)
 if (!Number.isInteger(functionCount) || functionCount < 0) exitWithUsage('--functions must be a whole number')
 if (onPath('valgrind') === undefined) exitWithUsage('The counts need valgrind. Install it, for example with apt-get install valgrind.')
-if (getHeapStatistics().total_allocated_bytes === undefined) exitWithUsage('The counts need Node 26 or later.')
 
 const distOf = (baseline) => (Object.hasOwn(releases, baseline) ? releasedDist(releases[baseline]) : resolve(baseline))
 const builds = [...(options.baseline === 'none' ? [] : [[options.baseline, distOf(options.baseline)]]), ['this build', dist]]

@@ -49,7 +49,7 @@ import {
   without,
   zkDataJarsComplete,
 } from '../test/rig/peers.mjs'
-import { muslDirectory } from '../test/rig/platforms.mjs'
+import { muslDirectory, unsupportedNode } from '../test/rig/platforms.mjs'
 import { releasedArchive, releasedMain, releases, withoutHistory } from '../test/rig/released.mjs'
 import { maybeInstall } from './lib/compile.mjs'
 import { prepare } from './prepare.mjs'
@@ -123,6 +123,7 @@ async function prepareConda() {
   await step('kafka-python 2.0.2 and confluent-kafka 2.0.2, on Python 3.11', () => {
     if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
   })
+  await step('an unsupported Node', () => unsupportedNode())
   await step('Node clients of test/rig/node-clients', () => {
     if (!nodeClientsComplete()) installNodeClients()
   })

@@ -169,7 +169,7 @@ function cliPage() {
 
 ${GENERATED_NOTE}
 
-In a source checkout, run \`odradek\` as \`node dist/app/main.js\` after \`npm run build\`. \`npm start -- …\` runs \`odradek dev …\`.
+In a source checkout, run \`odradek\` as \`node dist/app/odradek.cjs\` after \`npm run build\`. \`npm start -- …\` runs \`odradek dev …\`.
 
 | Exit status | Meaning |
 |---|---|

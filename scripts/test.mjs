@@ -23,7 +23,6 @@ import { readModules, usersByPath } from './lib/file-references.mjs'
 import { launchLongRun } from './lib/long-run/launch.mjs'
 import { root } from './lib/paths.mjs'
 import { shareArchive } from './lib/release-archive.mjs'
-import { newestNode as findNewestNode } from './lib/simulation-node.mjs'
 import { areas } from './lib/test-areas.mjs'
 import { alwaysRuns, asOptional, describeLeftOut, optionalFilesInOrder, readRecentChange } from './lib/test-budget.mjs'
 import { runJobs, runJobsWithin } from './lib/test-jobs.mjs'
@@ -51,7 +50,6 @@ const isWholeTier = words.length === 0 && namePattern === undefined && mode !== 
 const machine = thisMachine()
 const lanes = lanesOf({ ...machine, cores: Math.min(machine.cores, coresMax) })
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
-const newestNode = findNewestNode()
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 20
 
@@ -62,24 +60,16 @@ const outcomes = []
 function jobsInTier(files) {
   const staysInTier = words.length === 0 || (namedTier !== undefined && files.some((file) => file.tiers.includes(tier)))
   const isSelected = (name) => !staysInTier || name === tier
-  const jobs = jobsFor(
-    files.filter((file) => file.tiers.some(isSelected)),
-    newestNode,
-  )
+  const jobs = jobsFor(files.filter((file) => file.tiers.some(isSelected)))
   if (process.env.ODRADEK_QUORUM !== 'zookeeper')
-    jobs.push(
-      ...zooKeeperJobsFor(
-        files.filter((file) => file.zooKeeperTiers.some(isSelected)),
-        newestNode,
-      ),
-    )
+    jobs.push(...zooKeeperJobsFor(files.filter((file) => file.zooKeeperTiers.some(isSelected))))
   return jobs
 }
 
 /** @param {import('./lib/test-tiers.mjs').TestFile[]} files */
 function selectJobs(files) {
   const jobs = jobsInTier(files)
-  if (isWholeTier && tier === 'integration') jobs.push(checkJob(newestNode))
+  if (isWholeTier && tier === 'integration') jobs.push(checkJob())
   return shardsOf(jobs, shard.count)[shard.index - 1]
 }
 
@@ -191,12 +181,12 @@ async function testChange() {
   const { base, commit, paths } = orUsageError(() => changedFiles(root, options.base))
   console.log(`Changed files since ${commit.slice(0, 8)}, the merge base with ${base}: ${paths.length}`)
   if (paths.length === 0) return console.log('Nothing to test. To test the last commit, add --base HEAD~1.')
-  const jobsOf = (files) => [checkJob(newestNode), ...jobsAsInCi(files, newestNode)]
+  const jobsOf = (files) => [checkJob(), ...jobsAsInCi(files)]
   const durationOf = (jobs) => `about ${(estimateSeconds(jobs, lanes) / 60).toFixed(1)} minutes`
   const project = readProject()
   const selection = selectTests(paths, project, (files) => estimateSeconds(jobsOf(files), lanes) <= minutes * 60)
   const jobs = jobsOf(selection.selected.map((it) => it.file))
-  const rest = describeRest(selection, (files) => durationOf(jobsAsInCi(files, newestNode))).join('\n')
+  const rest = describeRest(selection, (files) => durationOf(jobsAsInCi(files))).join('\n')
 
   list('Selected test files', describeSelected(selection.selected, listsOnly))
   console.log(`\nnpm run check and ${selection.selected.length} of ${project.files.length} test files take ${durationOf(jobs)}.`)

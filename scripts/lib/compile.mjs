@@ -5,7 +5,13 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { dist, root } from './paths.mjs'
 
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+// An older Node cannot import src/base/node-version.ts, which has the same rule.
+const nodeVersionMin = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).engines.node.replace('>=', '')
+if (process.versions.node.localeCompare(nodeVersionMin, 'en', { numeric: true }) < 0) {
+  process.stderr.write(`Odradek needs Node ${nodeVersionMin} or newer, but this is Node ${process.versions.node}.
+`)
+  process.exit(1)
+}
 
 // --ignore-scripts keeps npm from running this script again. The next flags override settings inherited from an npm that runs this script.
 const installArguments = [
@@ -65,10 +71,10 @@ function removeStaleOutput(sources) {
   }
 }
 
-/** Compiles files of a checkout's src/ into its dist/. @param {string} checkout @param {string[]} names relative to src/ */
-export function compileFiles(checkout, names) {
+/** @param {string[]} names relative to src/ */
+function compileFiles(names) {
   const { outputFiles } = esbuild().buildSync({
-    absWorkingDir: checkout,
+    absWorkingDir: root,
     entryPoints: names.map((name) => join('src', name)),
     outbase: 'src',
     outdir: 'dist',
@@ -102,10 +108,7 @@ function compileChangedSources() {
     .filter(({ output, mtimeMs }) => Math.abs(mtimeOf(output) - mtimeMs) >= 1)
   if (changed.length === 0) return
   try {
-    compileFiles(
-      root,
-      changed.map(({ name }) => name),
-    )
+    compileFiles(changed.map(({ name }) => name))
   } catch (error) {
     process.stderr.write(`Compiling failed. ${error.message}\n`)
     process.exit(1)
@@ -115,10 +118,6 @@ function compileChangedSources() {
 
 /** The first steps of `prepare`, which are all that unit tests need. Types are not checked. */
 export function compile() {
-  if (major < 20 || (major === 20 && minor < 19)) {
-    process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
-    process.exit(1)
-  }
   maybeInstall()
   compileChangedSources()
 }

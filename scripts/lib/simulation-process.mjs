@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import { onPath } from '../../test/rig/peers.mjs'
 import { root } from './paths.mjs'
-import { newestNode, simulationFlagsFor } from './simulation-node.mjs'
+import { simulationFlags } from './simulation-flags.mjs'
 
 const checksPerLimit = 10
 const errorCharsMax = 4000
@@ -34,10 +34,9 @@ export class SimulationProcess {
    * @param {{ limitMs: number, signal?: AbortSignal, isLowPriority?: boolean }} options `signal` kills the child
    */
   constructor(args, { limitMs, signal, isLowPriority = false }) {
-    const node = newestNode() ?? process.execPath
     // A child in an endless loop cannot notice that its parent was killed.
     const binding = process.platform === 'linux' && onPath('setpriv') !== undefined ? ['setpriv', '--pdeathsig', 'KILL', '--'] : []
-    const [command, ...rest] = [...binding, node, ...simulationFlagsFor(node), ...args]
+    const [command, ...rest] = [...binding, process.execPath, ...simulationFlags, ...args]
     // Node parses the extra certificates when it starts. Under `node --test`, a child would report in that runner's format.
     const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, NODE_TEST_CONTEXT: undefined }
     this.child = spawn(command, rest, { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'], serialization: 'advanced' })

@@ -7,14 +7,13 @@ import { constants, setPriority, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { root } from './paths.mjs'
-import { simulationFlagsFor } from './simulation-node.mjs'
+import { simulationFlags } from './simulation-flags.mjs'
 import { runInOrder, runQueue } from './test-lanes.mjs'
 
 /**
  * @typedef {object} Job one Node process
  * @property {string} name
  * @property {string[]} args a script and its arguments
- * @property {string} [node] the Node binary; by default the runner's
  * @property {string[]} [nodeFlags]
  * @property {number} seconds the estimated duration
  * @property {number} load the share of a lane that the job reserves, at most 1
@@ -43,8 +42,6 @@ export default async function* reportOutcomes(events) {
   for await (const { type, data } of events) {
     if (type !== 'test:pass' && type !== 'test:fail') continue
     const { name, file = root, skip, nesting, details } = data
-    // Node 20 reports the tests that a name filter leaves out.
-    if (skip === 'test name does not match pattern') continue
     const outcome = {
       name: skip === undefined ? name : `${name}: ${skip === true ? 'no reason given' : skip}`,
       file: relative(root, file.startsWith('file:') ? fileURLToPath(file) : file).replaceAll('\\', '/'),
@@ -84,13 +81,12 @@ function takeChildCpuSeconds() {
 
 /** @param {Job} job @param {Lane} lane @param {string} outcomesFile @param {boolean} isLive */
 function commandOf(job, lane, outcomesFile, isLive) {
-  const node = job.node ?? process.execPath
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
   const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
-  if (job.isSimulation) flags.push(...simulationFlagsFor(node))
+  if (job.isSimulation) flags.push(...simulationFlags)
   if (isLive) flags.push('--enable-source-maps')
   const pinning = lane.cpus === undefined ? [] : ['taskset', '--cpu-list', lane.cpus.join(',')]
-  return [...pinning, node, ...flags, ...job.args]
+  return [...pinning, process.execPath, ...flags, ...job.args]
 }
 
 /** @param {string} file @returns {Outcome[]} */

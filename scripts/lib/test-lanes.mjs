@@ -3,7 +3,6 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
-import { posix } from 'node:path'
 
 /**
  * @typedef {import('./test-jobs.mjs').Job} Job
@@ -25,20 +24,6 @@ function readOrEmpty(path) {
   }
 }
 
-/** The lowest CPU quota of this process's cgroup and its ancestors, in cores. Node 20's `availableParallelism` ignores quotas. */
-export function quotaCores(read = readOrEmpty) {
-  const quotas = []
-  for (const [, own] of read('/proc/self/cgroup').matchAll(/^\d+:(?:|cpu|cpu,cpuacct):(\/.*)$/gm)) {
-    for (let group = own; ; group = posix.dirname(group)) {
-      const ofV1 = (name) => read(posix.join('/sys/fs/cgroup/cpu', group, `cpu.cfs_${name}_us`))
-      const [quota, period] = read(posix.join('/sys/fs/cgroup', group, 'cpu.max')).split(' ')
-      quotas.push(Number(quota) / Number(period), Number(ofV1('quota')) / Number(ofV1('period')))
-      if (group === '/') break
-    }
-  }
-  return Math.min(...quotas.filter((it) => it > 0))
-}
-
 /** Parses a list such as `0-3,8`. @param {string} list */
 export function parseCpuList(list) {
   return list.split(',').flatMap((range) => {
@@ -52,7 +37,7 @@ export function thisMachine() {
   const allowed = /^Cpus_allowed_list:\s*(\S+)/m.exec(readOrEmpty('/proc/self/status'))?.[1]
   const canPin = allowed !== undefined && spawnSync('taskset', ['--cpu-list', allowed, 'true']).status === 0
   return {
-    cores: Math.min(availableParallelism(), quotaCores()),
+    cores: availableParallelism(),
     memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
     cpus: canPin ? parseCpuList(allowed) : undefined,
   }

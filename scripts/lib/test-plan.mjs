@@ -10,17 +10,8 @@ const fullBatchSeconds = 400
 /** @param {Job} job */
 export const isBatch = (job) => job.args[0] === batchScript
 
-/** @param {TestFile[]} files @param {string} [newestNode] a binary; without it, each file runs once @returns {Job[]} */
-export function jobsFor(files, newestNode) {
-  if (newestNode === undefined) return groupIntoJobs(files)
-  const tagOf = (file) => file.node ?? (file.needs.includes('only-cpu') ? 'newest' : undefined)
-  const onOwnNode = groupIntoJobs(files.filter((file) => tagOf(file) !== 'newest'))
-  const onNewestNode = groupIntoJobs(files.filter((file) => tagOf(file) !== undefined))
-  return [...onOwnNode, ...onNewestNode.map((job) => ({ ...job, name: `${job.name} on the newest Node`, node: newestNode }))]
-}
-
 /** The unit tests of each directory of src/ share a process. @param {TestFile[]} files @returns {Job[]} */
-function groupIntoJobs(files) {
+export function jobsFor(files) {
   const jobs = new Map()
   for (const { path, needs, runsAlone, seconds } of files) {
     const isBackground = needs.includes('only-cpu')
@@ -45,9 +36,9 @@ function groupIntoJobs(files) {
   return [...jobs.values()]
 }
 
-/** An ensemble is three more JVMs, so these jobs run alone. @param {TestFile[]} files @param {string} [newestNode] @returns {Job[]} */
-export function zooKeeperJobsFor(files, newestNode) {
-  return jobsFor(files, newestNode).map((job) => ({
+/** An ensemble is three more JVMs, so these jobs run alone. @param {TestFile[]} files @returns {Job[]} */
+export function zooKeeperJobsFor(files) {
+  return jobsFor(files).map((job) => ({
     ...job,
     name: `${job.name} over ZooKeeper`,
     load: 1,
@@ -55,24 +46,18 @@ export function zooKeeperJobsFor(files, newestNode) {
   }))
 }
 
-/** @param {string} [newestNode] @returns {Job} */
-export function checkJob(newestNode) {
-  return { name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, seconds: 90, isBackground: true, node: newestNode }
+/** @returns {Job} */
+export function checkJob() {
+  return { name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, seconds: 90, isBackground: true }
 }
 
-/** Runs the files as CI does: each in its own tiers, with that tier's sizes. @param {TestFile[]} files @param {string} [newestNode] */
-export function jobsAsInCi(files, newestNode) {
+/** Runs the files as CI does: each in its own tiers, with that tier's sizes. @param {TestFile[]} files */
+export function jobsAsInCi(files) {
   return ['quick', 'integration'].flatMap((tier) => {
     const sizes = Object.fromEntries(Object.entries(tiers[tier]).map(([name, value]) => [name, process.env[name] ?? value]))
     const jobs = [
-      ...jobsFor(
-        files.filter((file) => file.tiers.includes(tier)),
-        newestNode,
-      ),
-      ...zooKeeperJobsFor(
-        files.filter((file) => file.zooKeeperTiers.includes(tier)),
-        newestNode,
-      ),
+      ...jobsFor(files.filter((file) => file.tiers.includes(tier))),
+      ...zooKeeperJobsFor(files.filter((file) => file.zooKeeperTiers.includes(tier))),
     ]
     return jobs.map((job) => ({ ...job, env: { ...sizes, ODRADEK_TIER: tier, ...job.env } }))
   })

@@ -19,7 +19,6 @@ const knownGuards = ['lost records', 'stored data', 'upgrades']
  * @property {string[]} tiers
  * @property {string[]} zooKeeperTiers the tiers that run the file over a ZooKeeper ensemble
  * @property {string[]} needs
- * @property {'both' | 'newest'} [node] whether the file runs on the newest Node too, or only there
  * @property {boolean} runsAlone
  * @property {string} [guards] the reason why a run with a time budget always includes the file
  * @property {number} seconds an estimate, for the order of the files and the size of shards
@@ -34,12 +33,11 @@ export function parseTestFile(path, text) {
   const listOf = (value, known) => value.split(/, */).map((name) => oneOf(name, known))
 
   const [header] = /^(?:\/\/ @.*\r?\n)*/.exec(text)
-  if (/^\/\/ @(tier|zookeeper|node|needs|alone|always|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
+  if (/^\/\/ @(tier|zookeeper|needs|alone|always|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
   const file = { path, tiers: ['quick'], zooKeeperTiers: [], needs: [], runsAlone: false }
   for (const [, tag, value] of header.matchAll(/^\/\/ @(\S*) *(.*)/gm)) {
     if (tag === 'tier') file.tiers = listOf(value, Object.keys(tiers))
     else if (tag === 'zookeeper') file.zooKeeperTiers = listOf(value, ['integration', 'full'])
-    else if (tag === 'node') file.node = oneOf(value, ['both', 'newest'])
     else if (tag === 'needs') file.needs = listOf(value, knownNeeds)
     else if (tag === 'alone') file.runsAlone = value !== '' || refuse('@alone needs a reason')
     else if (tag === 'always') file.guards = oneOf(value, knownGuards)

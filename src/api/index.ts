@@ -1,6 +1,7 @@
 // The public API of `odradek`. The declarations of this file are published alone, so its types must not refer to other files.
 /// <reference types="node" preserve="true" />
 import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
+import { checkNodeVersion } from '../node/system/check-node-version.ts'
 
 /**
  * Starts a durable node in a child process, and resolves when it serves clients. The node shuts down when this process ends. Without
@@ -13,6 +14,7 @@ import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
  * const kafka = new Kafka({ brokers: node.bootstrapServers })
  */
 export async function startNode(properties: Properties, options?: NodeOptions): Promise<RunningNode> {
+  checkNodeVersion()
   return (await import('./node.ts')).spawnNode(properties, options, import.meta.url)
 }
 
@@ -24,6 +26,7 @@ export async function startNode(properties: Properties, options?: NodeOptions): 
  * const { lag } = await admin.describeGroup('billing')
  */
 export async function connectAdmin(options: AdminOptions): Promise<Admin> {
+  checkNodeVersion()
   return (await import('./admin.ts')).openAdmin(options)
 }
 

@@ -4,7 +4,6 @@ import { maybeRequestServerPool } from '../node/system/thread-pool.ts'
 import { createProgram } from './program.ts'
 import { currentLine } from './released-lines.ts'
 
-// Takes effect on the Node releases that load ES modules without the thread pool. The others need bin.ts.
 maybeRequestServerPool()
 const program = createProgram(fileURLToPath(import.meta.url))
 await program.parseAsync(currentLine(program, process.argv.slice(2)), { from: 'user' })

@@ -1,6 +1,7 @@
 // The public API of `odradek/testing`. Its declarations are published as one file, so its types may refer only to types.ts.
 /// <reference types="node" preserve="true" />
 import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
+import { checkNodeVersion } from '../node/system/check-node-version.ts'
 import { openCluster } from './facade/cluster.ts'
 import type { Cluster, ClusterOptions, SecureCluster } from './types.ts'
 
@@ -26,7 +27,8 @@ export function startCluster(
 export function startCluster(options: ClusterOptions & SchemaRegistryOption): Promise<Cluster & SchemaRegistryUrl>
 export function startCluster(options: ClusterOptions & { readonly secure: true }): Promise<SecureCluster>
 export function startCluster(options?: ClusterOptions): Promise<Cluster>
-export function startCluster(options?: ClusterOptions): Promise<Cluster> {
+export async function startCluster(options?: ClusterOptions): Promise<Cluster> {
+  checkNodeVersion()
   return openCluster(options, import.meta.url)
 }
 

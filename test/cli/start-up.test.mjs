@@ -106,7 +106,7 @@ test('both threads of a node save a code cache that V8 accepts in another proces
     await until(`the cache of ${name} is valid`, () => new CachedScript(join(dist, 'app', name), directory).state === 'loaded')
 })
 
-test('the bundles require no package that is only an ES module, which Node 21 to 22.11 would refuse', () => {
+test('the bundles require no package that is only an ES module, which Jest would refuse', () => {
   const bundles = readdirSync(join(dist, 'app')).filter((name) => name.endsWith('-bundle.js'))
   // The bundler wraps lines inside strings too.
   const texts = bundles.map((name) => readFileSync(join(dist, 'app', name), 'utf8').replaceAll('\\\n', ''))

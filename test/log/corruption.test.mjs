@@ -1,6 +1,5 @@
 // @tier integration
 // @always lost records
-// @node both
 // @seconds 35
 // Corrupts files of a running, a stopped and a killed node. `node test/log/rot.mjs` runs thousands of corruptions.
 import assert from 'node:assert/strict'

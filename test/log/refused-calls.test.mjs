@@ -1,5 +1,4 @@
 // @tier integration
-// @node newest
 // The page cache under real seccomp filters. ENOSYS is also the result of cachestat before Linux 6.5.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -143,16 +143,15 @@ const nodeClientsHash = createHash('sha1').update(readFileSync(join(nodeClientsS
 
 /** Its node_modules has @confluentinc/kafka-javascript and the current @platformatic/kafka. */
 export const nodeClientsDirectory = join(cache, `node-clients-${nodeClientsHash.digest('hex').slice(0, 16)}`)
-const nodeClientsRuntime = join(nodeClientsDirectory, 'node')
 
 export const nodeClientsComplete = () => existsSync(join(nodeClientsDirectory, '.complete'))
 
 /**
- * The command line that runs a program on Node 26, where it imports the packages of test/rig/node-clients by their names.
+ * The command line that runs a program that imports the packages of test/rig/node-clients by their names.
  * @param {string} program @param {...string} args
  */
 export function nodeClientProgram(program, ...args) {
-  return [join(nodeClientsRuntime, 'bin', 'node'), '--import', join(nodeClientsSource, 'resolve.mjs'), program, ...args]
+  return [process.execPath, '--import', join(nodeClientsSource, 'resolve.mjs'), program, ...args]
 }
 
 const nodeClientsModules = join(nodeClientsDirectory, 'node_modules')
@@ -179,7 +178,7 @@ function compileConfluentAddon(cwd, args) {
     ...filesBelow(join(librdkafka, 'src-cpp'), '.cpp'),
   ])
   writeFileSync(join(cwd, 'addon.cc'), [...sources].map((file) => `#include "${file}"\n`).join(''))
-  const include = join(nodeClientsRuntime, 'include')
+  const include = join(process.execPath, '..', '..', 'include')
   const nan = join(nodeClientsModules, 'nan')
   const headers = [confluent, nan, include, join(include, 'node'), join(librdkafka, 'src'), join(librdkafka, 'src-cpp')]
   const flags = ['-std=c++23', '-w', '-shared', '-fPIC', ...headers.map((directory) => `-I${directory}`)]
@@ -210,7 +209,6 @@ function installPackages(source, directory) {
 
 export function installNodeClients() {
   rmSync(nodeClientsDirectory, { recursive: true, force: true })
-  fetchFromCondaForge('nodejs=26', nodeClientsRuntime)
   installPackages(nodeClientsSource, nodeClientsDirectory)
   buildConfluentAddon()
   writeFileSync(join(nodeClientsDirectory, '.complete'), '')
@@ -528,6 +526,7 @@ const missing = {
       return `needs the jars of Apache Kafka ${kafkaVersion}; ${FETCH} (requires Maven), or set KAFKA_JARS to their directory`
     return undefined
   },
+  micromamba: () => (onPath('micromamba') === undefined ? 'needs micromamba' : undefined),
   maven: () => (onPath('mvn') === undefined ? 'needs Maven (Debian: apt-get install maven)' : undefined),
   python() {
     if (onPath('python3') === undefined) return 'needs Python 3 (for confluent-kafka and kafka-python)'

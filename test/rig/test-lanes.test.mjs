@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { estimateSeconds, lanesOf, parseCpuList, quotaCores, runQueue } from '../../scripts/lib/test-lanes.mjs'
+import { estimateSeconds, lanesOf, parseCpuList, runQueue } from '../../scripts/lib/test-lanes.mjs'
 import { jobsFor, shardsOf } from '../../scripts/lib/test-plan.mjs'
 import { testFiles } from '../../scripts/lib/test-tiers.mjs'
 
@@ -30,15 +30,6 @@ test('a machine has one lane for every two cores, as far as memory and ports all
   assert.equal(lanesOf(machine(16, 16)).length, 2)
   assert.equal(lanesOf(machine(16, 2)).length, 1)
   assert.equal(lanesOf(machine(64)).length, 8)
-})
-
-test('the CPU quota is the lowest of the cgroup and its ancestors', () => {
-  const quotaWith = (own, files) =>
-    quotaCores((path) => (path === '/proc/self/cgroup' ? own : (files[path.replace('/sys/fs/cgroup/', '')] ?? '')))
-  assert.equal(quotaWith('0::/a/b\n', { 'a/b/cpu.max': 'max 100000\n', 'a/cpu.max': '200000 100000\n' }), 2)
-  assert.equal(quotaWith('3:cpu,cpuacct:/a\n', { 'cpu/cpu.cfs_quota_us': '150000\n', 'cpu/cpu.cfs_period_us': '100000\n' }), 1.5)
-  assert.equal(quotaWith('3:cpu:/\n', { 'cpu/cpu.cfs_quota_us': '-1\n', 'cpu/cpu.cfs_period_us': '100000\n' }), Infinity)
-  assert.equal(quotaWith('', {}), Infinity)
 })
 
 test('each lane runs one, two or three jobs at a time', async () => {

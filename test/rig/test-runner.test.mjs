@@ -36,26 +36,12 @@ test('a wrong or misplaced tag is refused', () => {
     ['// @tier integraton\n', /"integraton" is not one of/],
     ['// @teir integration\n', /@teir is not a tag/],
     ['// @tier full\n', /CI must run every file/],
-    ['// @node 26\n', /"26" is not one of both, newest/],
     ['// @always important\n', /"important" is not one of lost records/],
     ['// @alone\n', /needs a reason/],
     ['// @seconds many\n', /positive number/],
     ['// A comment.\n// @tier integration\n', /first lines/],
   ])
     assert.throws(() => parseTestFile('test/a.test.mjs', text), problem)
-})
-
-test('tagged files and simulations run on the newest Node, if there is one', () => {
-  for (const [header, nodes] of [
-    ['', [undefined]],
-    ['// @node both\n', [undefined, '/bin/newest']],
-    ['// @node newest\n', ['/bin/newest']],
-    ['// @needs only-cpu\n', ['/bin/newest']],
-  ]) {
-    const nodesWith = (newestNode) => jobsFor([parseTestFile('test/a.test.mjs', header)], newestNode).map((job) => job.node)
-    assert.deepEqual(nodesWith('/bin/newest'), nodes)
-    assert.deepEqual(nodesWith(undefined), [undefined])
-  }
 })
 
 test('wrong options are refused', () => {

@@ -7,7 +7,6 @@ import { mutants } from '../../../test/system/sabotage/mutants.mjs'
 import { isModule, referencesOf } from '../file-references.mjs'
 import { root } from '../paths.mjs'
 import { coreSimulations, workloads } from '../sim-workloads.mjs'
-import { newestNode } from '../simulation-node.mjs'
 import { jobsFor, zooKeeperJobsFor } from '../test-plan.mjs'
 import { testFiles } from '../test-tiers.mjs'
 
@@ -74,7 +73,7 @@ function mutantChecks() {
   })
 }
 
-/** A file with `@node both` has two jobs. @returns {Check[]} */
+/** @returns {Check[]} */
 function fileChecks() {
   const checkOf = (file, suffix, jobs) => ({
     kind: 'file',
@@ -86,10 +85,10 @@ function fileChecks() {
   })
   const files = testFiles().filter((file) => file.path !== campaignTest)
   return [
-    ...files.filter((file) => file.tiers.includes('full')).map((file) => checkOf(file, '', jobsFor([file], newestNode()))),
+    ...files.filter((file) => file.tiers.includes('full')).map((file) => checkOf(file, '', jobsFor([file]))),
     ...files
       .filter((file) => file.zooKeeperTiers.includes('full'))
-      .map((file) => checkOf(file, ' over ZooKeeper', zooKeeperJobsFor([file], newestNode()))),
+      .map((file) => checkOf(file, ' over ZooKeeper', zooKeeperJobsFor([file]))),
   ]
 }
 

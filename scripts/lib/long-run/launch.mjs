@@ -20,7 +20,7 @@ import { root, userCache } from '../paths.mjs'
 
 const mainScript = 'scripts/lib/long-run/main.mjs'
 /** The other variables change the sizes or the subject of tests, and so the meaning of a result. */
-const inheritedVariables = ['ODRADEK_LONG_RUN_RESULTS', 'ODRADEK_NEWEST_NODE', 'ODRADEK_PEERS', 'ODRADEK_DEBIAN_MIRROR']
+const inheritedVariables = ['ODRADEK_LONG_RUN_RESULTS', 'ODRADEK_PEERS', 'ODRADEK_DEBIAN_MIRROR']
 
 function git(directory, ...args) {
   const { status, stdout, stderr, error } = spawnSync('git', args, { cwd: directory, encoding: 'utf8', maxBuffer: Infinity })

@@ -1,6 +1,7 @@
 // The public API of `odradek/client`. Its declarations are published with ../types.ts as one file, so they must refer to no other.
 /// <reference types="node" preserve="true" />
 import { OdradekError as ErrorClass } from '../../base/odradek-error.ts'
+import { checkNodeVersion } from '../../node/system/check-node-version.ts'
 import { SendError as SendErrorClass, TransactionError as TransactionErrorClass } from '../records/send-error.ts'
 import type {
   Bytes,
@@ -32,7 +33,8 @@ export type * from '../types.ts'
  * await using client = await connect({ bootstrapServers: '127.0.0.1:9092' })
  * await client.send('orders', { key: 'alice', value: 'tea' })
  */
-export function connect(options: ConnectOptions): Promise<Client> {
+export async function connect(options: ConnectOptions): Promise<Client> {
+  checkNodeVersion()
   return connectClient(options).catch(throwPublicError)
 }
 

@@ -1,4 +1,4 @@
-// Connects the address caches of a node's threads. A BroadcastChannel would load Node's fetch and HTTP/2 implementations, from Node 22 on.
+// Connects the address caches of a node's threads. A BroadcastChannel would load Node's fetch and HTTP/2 implementations.
 import { MessageChannel, type MessagePort, workerData } from 'node:worker_threads'
 import type { Clock, Log } from '../../base/ports.ts'
 import { AddressCache, type Resolution } from './address-cache.ts'

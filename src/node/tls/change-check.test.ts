@@ -133,7 +133,7 @@ test('a node keeps its stores through each mistake, and a start finds the same o
 
 test('a weak key is refused', async (t) => {
   const node = await startNode(t)
-  // From Node.js 24, OpenSSL itself rejects the key.
+  // At its default security level, OpenSSL itself rejects the key.
   assert.match(await node.change({ keys: keystore(oldCa, { keyType: 'rsa', rsaBits: 1024 }) }), /has a key of 1024 bits|key too small/)
 })
 

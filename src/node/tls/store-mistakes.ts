@@ -21,7 +21,7 @@ export interface Mistake {
   readonly isCertain: boolean
 }
 
-/** The minimum of OpenSSL's security level 2, which is the default from Node.js 24. */
+/** The minimum of OpenSSL's security level 2, which is Node's default. */
 const rsaBitsMin = 2048
 
 export async function findMistakes(credentials: Credentials, use: TlsUse, now: Timestamp): Promise<readonly Mistake[]> {

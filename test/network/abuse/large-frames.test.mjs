@@ -1,5 +1,4 @@
 // @tier integration
-// @node both
 // @alone keeps both cores busy
 // @seconds 10
 // The buffer of a very large request is reused for the next one. It must not be reused while a file write or a response still refers to it.

@@ -1,5 +1,4 @@
 // @tier integration
-// @node both
 // Well-formed requests with invalid content: inconsistent batches, illegal names, offsets out of range. Each must get the error that Kafka
 // returns.
 import assert from 'node:assert/strict'

@@ -1,6 +1,5 @@
 // @tier integration
 // @always lost records
-// @node both
 // @alone keeps both cores busy
 // The broker reuses the buffers of fetch responses. Consumers that pipeline fetches, stall during a response or disconnect during one must
 // not cause any consumer to receive bytes of another response.

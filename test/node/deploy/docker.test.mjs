@@ -1,5 +1,4 @@
 // @tier integration, full
-// @node newest
 // @alone a virtual machine needs a whole core
 // @needs npm-registry
 // Runs the image and the Compose files under Docker, in a virtual machine. Only the full tier starts the machine.
@@ -168,7 +167,6 @@ function dockerTests() {
   }
 
   dockerTest("Testcontainers for Node starts the image with the manual's tag, and kafkajs uses it", async (t) => {
-    if (Number.parseInt(process.versions.node) < 24) return t.skip('Testcontainers needs a newer Node: use 24 or later')
     // Ryuk, which removes leftover containers, would come from a registry.
     const variables = `ODRADEK_PEERS=${testcontainersDirectory()}/.. TESTCONTAINERS_RYUK_DISABLED=true`
     await run(samples.tag)

@@ -1,5 +1,4 @@
 // @tier integration, full
-// @node newest
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

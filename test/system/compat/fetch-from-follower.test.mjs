@@ -1,5 +1,4 @@
 // @tier integration
-// @node both
 // @needs little-cpu
 // Tests `client.rack` (KIP-392) with kcat, whose fetch log shows the broker that delivered the records.
 import assert from 'node:assert/strict'

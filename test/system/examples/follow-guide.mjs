@@ -16,7 +16,7 @@ import { stripVTControlCharacters } from 'node:util'
 import { startCluster } from 'odradek/testing'
 import { DevProcess, freeDevPort, main } from '../../cli/dev-process.mjs'
 import { startPostgres, startRedis } from '../../rig/databases.mjs'
-import { guidePackagesDirectory, nodeClientProgram, nodeClientsDirectory, root } from '../../rig/peers.mjs'
+import { guidePackagesDirectory, nodeClientsDirectory, root } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { createProject, withBrokers } from './sample-project.mjs'
 
@@ -56,11 +56,11 @@ export function saveSamples(blocks, brokers) {
   return project
 }
 
-/** @param {string} code @param {string} node the binary for the guide's programs */
-function scriptOf(code, node) {
+/** @param {string} code */
+function scriptOf(code) {
   return code
     .replaceAll(/^npm install (.*)/gm, 'for name in $1; do test -f "node_modules/$$name/package.json"; done')
-    .replaceAll(/\bnode (?=.*\.mjs)/g, `"${node}" `)
+    .replaceAll(/\bnode (?=.*\.mjs)/g, `"${process.execPath}" `)
     .replaceAll('npx odradek', `"${process.execPath}" "${main}"`)
     .replace(/^(?="[^|\n]*\n(?![^]))/m, 'exec ') // signals must reach the last command
 }
@@ -82,8 +82,6 @@ async function expectOutput(program, expected) {
  * @param {string} project the directory in which the guide runs
  */
 export async function followGuide(blocks, project = projectFor(blocks)) {
-  const needsNewerNode = blocks.some(({ code }) => code.includes(" from '@"))
-  const [node] = needsNewerNode ? nodeClientProgram('') : [process.execPath]
   const port = await freeDevPort()
   const startsDev = blocks.some(({ code }) => code === devCommand)
   const connects = blocks.some(({ code }) => /npx odradek|:909\d|:8081/.test(code))
@@ -94,7 +92,7 @@ export async function followGuide(blocks, project = projectFor(blocks)) {
   let dev, background, shown
 
   function start(code, terminal = false) {
-    shown = new DevProcess(['sh', '-ec', `cd "${project}"\n${scriptOf(code, node)}`], { env, terminal })
+    shown = new DevProcess(['sh', '-ec', `cd "${project}"\n${scriptOf(code)}`], { env, terminal })
     programs.push(shown)
     return shown
   }

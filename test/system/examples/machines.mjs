@@ -4,11 +4,9 @@
 // Each server runs sshd, which only the virtual network reaches. The machine `admin` logs in as the unprivileged user `operator`, who may
 // use sudo. Scripts stand in for systemctl and journalctl.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { newestNode } from '../../../scripts/lib/simulation-node.mjs'
 import { onPath, runOrThrow } from '../../rig/peers.mjs'
 import { installDirectory, spawnBound } from '../../rig/processes.mjs'
 import { Shell } from '../../rig/shell.mjs'
@@ -18,12 +16,6 @@ const privateDirectories = ['etc', 'opt', 'run', 'usr/local', 'var/lib']
 const path = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const operatorHome = '/var/lib/operator'
 const sshd = '/usr/sbin/sshd'
-
-/** The installer refuses a Node that cannot change its user, such as conda-forge's Node 20. */
-function nodeThatChangesUser() {
-  const canChangeUser = (node) => spawnSync(node, ['--eval', 'process.setegid(process.getegid())']).status === 0
-  return [process.execPath, '/usr/bin/node'].find(canChangeUser) ?? newestNode() ?? process.execPath
-}
 
 const boot = `
 mount --bind "$1" "$0/usr/local/bin/node"
@@ -116,7 +108,6 @@ export async function startMachines(servers) {
   const lan = await Lan.open(servers)
   const names = lan.hosts.map((_, id) => (id === 0 ? 'admin' : `h${id}`))
   const logins = loginFiles(directory)
-  const node = nodeThatChangesUser()
   const files = {
     'home/.shell': '',
     'opt/.keep': '',
@@ -145,7 +136,7 @@ export async function startMachines(servers) {
     process.umask(umask)
     const unshare = ['unshare', '--mount', '--propagation=private', ...(id === 0 ? [] : ['--uts', '--pid', '--mount-proc']), '--kill-child']
     const argv = [...lan.host(id).enter, ...unshare, 'bash', '-ec', boot]
-    const holder = spawnBound([...argv, root, node], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const holder = spawnBound([...argv, root, process.execPath], { stdio: ['ignore', 'pipe', 'inherit'] })
     const [line] = await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit')])
     assert.equal(String(line), 'ready\n', `${name} did not start`)
     return [name, new Machine(root, holder, id !== 0)]

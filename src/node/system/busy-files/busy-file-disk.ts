@@ -237,7 +237,7 @@ export class BusyFileDisk<Inner extends Disk = Disk> implements Disk {
     try {
       if (stored !== null) return createAt(stored)
     } catch (error) {
-      // With Node 20, and outside NTFS, a deleted file keeps its name until its last reader closes it.
+      // Outside NTFS, a deleted file keeps its name until its last reader closes it.
       if (!isBusy(error)) throw error
     }
     const names = this.namesIn(directory)

@@ -1,0 +1,39 @@
+// @tier integration
+// Every way to start Odradek gives a real Node 20 the same sentence, and no error about something that it lacks.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { test } from 'node:test'
+import { root, without } from '../../rig/peers.mjs'
+import { unsupportedNode } from '../../rig/platforms.mjs'
+
+const skip = without('micromamba')
+const sentence = /^Odradek needs Node 26\.15 or newer, but this is Node 20\.\d+\.\d+\.\n$/
+const run = (...args) => spawnSync(unsupportedNode(), args, { cwd: root, encoding: 'utf8' })
+
+for (const [name, args, exitCode] of [
+  ['the command', ['dist/app/odradek.cjs', 'server'], 64],
+  ['npm start', ['scripts/start.mjs'], 1],
+  ['npm test', ['scripts/test.mjs'], 1],
+  ['npm run build', ['scripts/prepare.mjs'], 1],
+]) {
+  test(`${name} prints one sentence`, { skip }, () => {
+    const { status, stdout, stderr } = run(...args)
+    assert.match(stderr, sentence)
+    assert.deepEqual([status, stdout], [exitCode, ''])
+  })
+}
+
+for (const [library, name] of [
+  ['odradek', 'startNode'],
+  ['odradek', 'connectAdmin'],
+  ['odradek/client', 'connect'],
+  ['odradek/testing', 'startCluster'],
+  ['odradek/kafkajs', 'safeProducer'],
+]) {
+  test(`${name}() of ${library} fails with that sentence`, { skip }, () => {
+    for (const load of [`import('${library}')`, `Promise.resolve(require('${library}'))`]) {
+      const { stdout, stderr } = run('--eval', `${load}.then((it) => it.${name}({})).catch((error) => console.log(error.message))`)
+      assert.match(stdout + stderr, sentence)
+    }
+  })
+}
