@@ -29,6 +29,7 @@ export const logEvents = {
     'watchdog-started': "The thread that watches the broker's event loop has started.",
     'watchdog-failed': 'The event loop watchdog is not running. Check the limits on processes, memory and open files.',
     'event-loop-gap': 'A thread stalled. Check CPU, memory and disk load.',
+    'fast-path-disabled': 'This version of Node has changed an interface, so the node uses a slower one. Upgrade Odradek.',
     'memory-budget': 'Reports the memory limit, and the budgets that follow from it.',
     'memory-limit-too-low': 'The memory limit is below the minimum. Raise it, or run fewer brokers.',
     'file-descriptor-budget': 'Reports how the file descriptor limit is divided between clients and log files.',

@@ -4,6 +4,7 @@ import type { Log } from '../base/ports.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerStatus } from '../broker/broker-status.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { usesTls } from '../config/tls-configs.ts'
 import type { ConsoleNode } from '../admin/http/api/context.ts'
 import type { ServedNode } from '../admin/http/routes.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
@@ -25,6 +26,7 @@ import { writeCertificateMetrics } from './metrics/certificate-metrics.ts'
 import type { Scraper } from './metrics/scraper.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
 import { createBroker } from './parts.ts'
+import { checkPrivateInterfaces } from './private-interfaces/check-private-interfaces.ts'
 import { shutdownStallMsMax, watchShutdown } from './shutdown-watch.ts'
 import { logStart } from './start-log.ts'
 import { isDevNode, maybeConnectToSupervisor } from './supervisor-channel.ts'
@@ -68,7 +70,14 @@ export class NodeRun {
     this.onFailed = onFailed
   }
 
-  /** Call it first, so that liveness probes succeed during a long start. Resolves with the port. Rejects with StartProblem. */
+  /** Call it before anything listens. Rejects with StartProblem. */
+  checkRuntime(): Promise<void> {
+    const { listeners, httpSslEnable } = this.config
+    const servesTls = httpSslEnable || listeners.some((it) => usesTls(it.protocol))
+    return checkPrivateInterfaces(this.ports.log, servesTls)
+  }
+
+  /** Call it early, so that liveness probes succeed during a long start. Resolves with the port. Rejects with StartProblem. */
   async maybeServeHttp(mayFallBack: boolean): Promise<number | null> {
     const { httpListener } = this.config
     if (httpListener === null) return null

@@ -52,6 +52,7 @@ export async function runServer(given: ServerArguments, brokers?: number | typeo
     const run = new NodeRun(log, config, sources.path ?? environmentName, (error) => fail(log, error))
     const requests = handleSignals(log, () => stopNode(log, run))
     if (child !== null) followSupervisor((reason) => requests.stop(reason))
+    await run.checkRuntime()
     // `odradek dev` sets this variable for its default ports.
     await run.maybeServeHttp(process.env['ODRADEK_HTTP_PORT'] === 'preferred')
     await run.maybeServeSchemaRegistry()

@@ -5,11 +5,12 @@ import type { getRequestListener, Http2Bindings, HttpBindings } from '@hono/node
 import { assert } from '../../base/assert.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import type { ConnectionBudget, Log } from '../../base/ports.ts'
+import { setServerContext, tcpSocketOf } from '../../base/tls-server-internals.ts'
 import type { Millis } from '../../base/units.ts'
 import type { HostPort } from '../../config/listeners.ts'
 import { removePrefix } from './path-prefix.ts'
 
-// An import evaluates every export. From Node 22 these include WebSocket, which loads Node's fetch and HTTP/2 implementations.
+// An import evaluates every export. These include WebSocket, which loads Node's fetch and HTTP/2 implementations.
 const { createServer } = process.getBuiltinModule('node:http')
 
 /** It loads Node's fetch and HTTP/2 implementations, which take 30 ms and 7 MiB, so it waits for the first request. */
@@ -152,8 +153,7 @@ export class HttpListener {
 
   /** Node handles every pipelined request at once and buffers the responses, so a client that reads nothing has to be closed. */
   private admit(request: IncomingMessage, response: ServerResponse): boolean {
-    // Node.js links a TLS socket to its TCP socket only through this undocumented property.
-    const socket: Socket = this.deps.certificate === undefined ? request.socket : Reflect.get(request.socket, '_parent')
+    const socket = this.deps.certificate === undefined ? request.socket : tcpSocketOf(request.socket)
     const connection = this.connections.get(socket)
     this.connections.delete(socket)
     if (connection === undefined || connection.pending >= this.limits.pendingRequestsMax) {
@@ -175,7 +175,6 @@ function secureServer(options: ServerOptions, certificate: () => SecureContextOp
     if (certificate() !== current) server.setSecureContext((current = certificate()))
     const trust = clientTrust?.() ?? null
     Reflect.set(server, 'requestCert', trust !== null)
-    // As in TlsAcceptor: a server's own context drops `allowPartialTrustChain`.
-    if (trust !== null) Reflect.set(server, '_sharedCreds', trust)
+    if (trust !== null) setServerContext(server, trust)
   })
 }

@@ -52,6 +52,7 @@ async function start(log: LogLines, request: StartRequest): Promise<void> {
   await waitForDirectories(ports, loaded)
   const config = await withListenerPorts(ports.network, log, loaded)
   run = new NodeRun(log, config, sourceName, (error) => fail(log, error))
+  await run.checkRuntime()
   const httpPort = await run.maybeServeHttp(false)
   const schemaRegistryUrl = await run.maybeServeSchemaRegistry()
   await format(ports, config, request)

@@ -1,4 +1,5 @@
 import { type BoundSocket, type OnReadOpts, Socket } from 'node:net'
+import { isEnabled } from './fast-paths.ts'
 import { setImmediate } from './real-timers.ts'
 import type { Receiver } from './socket-connection.ts'
 
@@ -21,7 +22,7 @@ const rereadsAfterShortRead = process.platform === 'win32'
  * destination (`nextReadBuffer`).
  *
  * Node supports this (`onread`) only for outgoing sockets. An accepted socket's handle is therefore wrapped in a new socket, through an
- * undocumented interface. If the handle looks unfamiliar, the socket stays as it is and delivers `data` events.
+ * undocumented interface. If the handle looks unfamiliar or the trial at start fails, the socket stays as it is and delivers `data` events.
  *
  * Reads per iteration are limited, so that a sender of 100 MB does not delay other connections. The event loop alone would read 8 MB from
  * each.
@@ -90,7 +91,7 @@ export class SocketReader {
       symbols.find((it) => it.description === name),
     )
     if (typeof useUserBuffer !== 'function' || buffer === undefined || generator === undefined || callback === undefined) return
-    if (socket.readableLength > 0) return
+    if (socket.readableLength > 0 || !isEnabled('shared-tls-buffer')) return
     // TLS delivers one record at a time, whatever the size of the read.
     const options = this.onReadOptions(() => socket, false)
     Reflect.set(socket, buffer, this.buffer)
@@ -110,7 +111,7 @@ export class SocketReader {
 /** Wraps an accepted socket that has not read yet in a socket that uses the shared buffer. */
 export function adoptSocket(reader: SocketReader, accepted: Socket): Socket {
   const handle: unknown = Reflect.get(accepted, '_handle')
-  if (typeof handle !== 'object' || handle === null || !('readStart' in handle)) return accepted
+  if (!isEnabled('shared-read-buffer') || typeof handle !== 'object' || handle === null || !('readStart' in handle)) return accepted
   let socket: Socket | null = null
   const options = {
     allowHalfOpen: false,

@@ -3,6 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { assert } from '../../base/assert.ts'
 import type { Piece } from '../../base/file-range.ts'
 import { type Clock, type Connection, type ConnectionEvents, type Timer, tlsFailedCode } from '../../base/ports.ts'
+import { setServerContext, tcpSocketOf } from '../../base/tls-server-internals.ts'
 import type { ClientAuth } from '../../base/tls-settings.ts'
 import type { Millis } from '../../base/units.ts'
 import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
@@ -38,7 +39,7 @@ export class TlsAcceptor {
   readonly deps: AcceptorDeps
   readonly limits: HandshakeLimits
   /** By TCP socket, oldest first. */
-  readonly handshakes = new Map<unknown, AcceptedConnection>()
+  readonly handshakes = new Map<Socket, AcceptedConnection>()
   private cached: { readonly credentials: Credentials; readonly server: Server } | null = null
 
   constructor(deps: AcceptorDeps, limits = defaultLimits) {
@@ -61,11 +62,8 @@ export class TlsAcceptor {
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',
     })
-    // A tls.Server drops `allowPartialTrustChain`, and has no option for a context. Were this undocumented property to go away, only
-    // clients whose own certificate is the trust anchor would be affected: they would be refused.
-    Reflect.set(server, '_sharedCreds', credentials.serverContext)
-    // Node.js links a TLS socket to its TCP socket only through this undocumented property.
-    const connectionOf = (socket: TLSSocket): AcceptedConnection | undefined => this.handshakes.get(Reflect.get(socket, '_parent'))
+    setServerContext(server, credentials.serverContext)
+    const connectionOf = (socket: TLSSocket): AcceptedConnection | undefined => this.handshakes.get(tcpSocketOf(socket))
     server.on('secureConnection', (socket) => {
       const connection = connectionOf(socket)
       if (connection === undefined) socket.on('error', () => {}).destroy()

@@ -12,6 +12,7 @@ import { clearTimeout, setTimeout } from '../system/real-timers.ts'
 import { leadsTo } from './certificates.ts'
 import type { Credentials } from './credentials.ts'
 import { handshakeFailure, hostMismatchCode, isClosedByPeer, noCertificateCode, untrustedCode } from './handshake-failures.ts'
+import { setServerContext } from '../../base/tls-server-internals.ts'
 
 /** `listener` tries the stores of the dialled listener. `controller-client` tries those with which a broker connects to controllers. */
 export type TrialKind = 'listener' | 'controller-client'
@@ -132,8 +133,7 @@ function trialServer(kind: TrialKind, credentials: Credentials): Server {
     rejectUnauthorized: false,
     ALPNProtocols: [protocols[kind]],
   })
-  // As in TlsAcceptor: a server's own context drops `allowPartialTrustChain`.
-  Reflect.set(server, '_sharedCreds', kind === 'listener' ? credentials.serverContext : credentials.clientContext)
+  setServerContext(server, kind === 'listener' ? credentials.serverContext : credentials.clientContext)
   server.on('tlsClientError', (_error, socket) => socket.destroy())
   return server.on('secureConnection', (socket) => {
     socket.on('error', () => {}).resume()

@@ -1,5 +1,4 @@
 // @tier integration
-// @node newest
 // A real log, the kernel's page cache and real sockets.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
