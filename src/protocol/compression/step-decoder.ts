@@ -1,5 +1,6 @@
 // A named import of a zstd function would stop an older Node before it reaches the check of its version.
 import zlib from 'node:zlib'
+import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
 import { CodecUnavailableError } from './outcomes.ts'
 
@@ -67,7 +68,12 @@ class StepDecoder {
    */
   decode(input: Buffer, from: number, to: number, output: Buffer): number {
     const { _handle: handle, _writeState: state } = this.stream
-    handle.writeSync(this.flush, input, from, to - from, output, 0, output.length)
+    try {
+      handle.writeSync(this.flush, input, from, to - from, output, 0, output.length)
+    } catch (error) {
+      // Deno throws the errors of zstd instead of reporting them.
+      throw new MalformedError(`${this.codec}: ${messageOf(error)}`)
+    }
     if (this.error !== null) throw this.error
     this.consumedBytes = to - from - state[1]
     return output.length - state[0]
