@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toInt64 } from '../base/int64.ts'
 import { batchWithTimestamps, int64Max, int64Min, largest } from '../protocol/records/timestamp-fixture.test.ts'
 import { LogWorld } from '../sim/log-world.ts'
@@ -26,7 +26,7 @@ test('lookups by time are exact for any int64, across rolls and recovery', async
   const anchor = fc.constantFrom(int64Min, july1969, 0n, 2n ** 53n, nanoseconds, int64Max)
   const timestamp = fc.tuple(anchor, fc.bigInt(-4n, 4n)).map(([base, delta]) => BigInt.asIntN(64, base + delta))
   const batches = fc.array(fc.array(timestamp, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 })
-  const property = fc.asyncProperty(batches, fc.constantFrom(200, 4_096), async (all, segmentBytes) => {
+  const property = fc.property(batches, fc.constantFrom(200, 4_096), async (all, segmentBytes) => {
     const world = new LogWorld({ segmentBytes, indexIntervalBytes: 0, segmentMs: Infinity })
     const log = await world.open()
     for (const timestamps of all) log.appendAsLeader(batchWithTimestamps(timestamps), 0, world.clock.now)

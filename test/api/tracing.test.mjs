@@ -11,7 +11,7 @@ import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { context, metrics, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
-import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node'
+import { InMemorySpanExporter, TracerProvider } from '@opentelemetry/sdk-trace'
 import { connectAdmin } from 'odradek'
 import { connect, RetryJob, topic } from 'odradek/client'
 import { instrument } from 'odradek/opentelemetry'
@@ -19,6 +19,7 @@ import { startCluster } from 'odradek/testing'
 import { samplesOf } from '../rig/doc-samples.mjs'
 import { root } from '../rig/peers.mjs'
 import { spawnBound, until } from '../rig/processes.mjs'
+import { registerTracing } from '../rig/tracing.mjs'
 
 const exporter = new InMemorySpanExporter()
 const reader = new MetricReader()
@@ -28,7 +29,7 @@ let cluster, options
 before(async () => {
   cluster = await startCluster({ brokers: 1 })
   options = { bootstrapServers: cluster.bootstrapServers }
-  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
+  registerTracing(exporter)
 })
 after(() => cluster.stop())
 
@@ -276,7 +277,7 @@ test("with the guide's samples, a failed send that nobody awaits still ends the 
 test('a sampler that throws stops neither the send nor the process', async (t) => {
   const { client, instrumentation } = await setUp(t, 'unsampled')
   instrumentation.disable()
-  const broken = instrument({ tracerProvider: new NodeTracerProvider({ sampler: { shouldSample: fail } }) })
+  const broken = instrument({ tracerProvider: new TracerProvider({ sampler: { shouldSample: fail } }) })
   t.after(() => broken.disable())
   assert.equal((await client.send('unsampled', { value: 'tea' })).offset, 0)
 })

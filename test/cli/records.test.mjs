@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'
 import { after, describe, test } from 'node:test'
 import { Consumer } from '@platformatic/kafka'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import kafkajs from 'kafkajs'
 import { cliFor } from '../rig/cli.mjs'
 import { startClientCluster } from '../rig/client-cluster.mjs'
@@ -113,7 +113,7 @@ describe('produce and consume', { concurrency: 4 }, () => {
     const nullable = fc.option(bytes)
     const header = fc.record({ key: fc.oneof(bytes, fc.constant(Buffer.from('same'))), value: nullable })
     const timestamp = fc.integer({ min: -1, max: 1_700_000_000_000 })
-    const originals = fc.sample(fc.record({ key: nullable, value: nullable, headers: fc.array(header), timestamp }), {
+    const originals = await fc.sample(fc.record({ key: nullable, value: nullable, headers: fc.array(header), timestamp }), {
       seed: 1,
       numRuns: 300,
     })

@@ -1,7 +1,7 @@
 // A service with OpenTelemetry's SDK. It sends its spans to the parent process. Arguments: `http` or `consumer`, and the bootstrap servers.
 import { createRequire } from 'node:module'
 import { HttpInstrumentation } from '@opentelemetry/instrumentation-http'
-import { NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node'
+import { registerTracing } from './tracing.mjs'
 
 const require = createRequire(import.meta.url)
 const [role, bootstrapServers] = process.argv.slice(2)
@@ -11,7 +11,7 @@ const exporter = {
     done({ code: 0 })
   },
 }
-new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
+registerTracing(exporter)
 
 // The two roles cover both module systems.
 const load = async (name) => (role === 'http' ? require(name) : import(name))

@@ -1,4 +1,5 @@
 import { Hono } from 'hono'
+import { routePath } from 'hono/route'
 import { ConsoleAccess } from './access/console-access.ts'
 import { brokerHeader, signOnHeader, tryOtherBroker } from './access/session-view.ts'
 import type { ConsoleEnv, ConsoleNode } from './api/context.ts'
@@ -86,7 +87,7 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
     throw new ApiError(405, 'METHOD_NOT_ALLOWED', 'Use GET or HEAD.')
   })
   app.onError((error, http) => {
-    const { status, code, message } = apiErrorOf(error, ports.log, http.req.routePath)
+    const { status, code, message } = apiErrorOf(error, ports.log, routePath(http))
     // A load balancer that works on connections then chooses another broker.
     if (code === tryOtherBroker) http.header('Connection', 'close')
     // A Basic challenge would open the browser's own login dialog, whose credentials outlive a logout.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { planReplicationFactor } from './replication-factor.ts'
 
 const brokers = [1, 2, 3, 4, 5, 6].map((id) => ({ id, rack: `rack-${id % 3}`, isUp: true, isCordoned: false }))
@@ -10,9 +10,9 @@ const partitionOf = (replicas: readonly number[], partition = 0) => {
   return { topic: 't', partition, replicas, isr: replicas, leader: replicas[0] ?? -1, bytes: 10 }
 }
 
-test('a plan only adds or only removes replicas, keeps the leader and uses as many racks as it can', () => {
+test('a plan only adds or only removes replicas, keeps the leader and uses as many racks as it can', async () => {
   const assignments = fc.array(fc.shuffledSubarray(ids, { minLength: 1 }), { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(assignments, fc.integer({ min: 1, max: 6 }), (all, factor) => {
       const { moves } = planReplicationFactor(brokers, all.map(partitionOf), factor)
       assert.equal(moves.length, all.filter((it) => it.length !== factor).length)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DecompressedTooLargeError } from '../../protocol/compression/outcomes.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { readBatchHeader } from '../../protocol/records/batch-header.ts'
@@ -19,7 +19,7 @@ test("murmur2 returns the values of Kafka's Utils.murmur2", () => {
   assert.deepEqual(hashes, [-973932308, -790332482, -985981536, 479470107])
 })
 
-test('any record survives a batch and JSON', () => {
+test('any record survives a batch and JSON', async () => {
   const bytes = fc.oneof(fc.uint8Array(), fc.string({ unit: 'binary' }), fc.constantFrom('\ufeffa', '\ufffd')).map((it) => Buffer.from(it))
   const headers = fc.array(fc.tuple(bytes, fc.option(bytes)).map(([key, value]) => ({ key, value })))
   const record = fc
@@ -32,14 +32,14 @@ test('any record survives a batch and JSON', () => {
       records,
     )
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })
 
-test('a JSON value is written as its text, with every digit and in its order', () => {
+test('a JSON value is written as its text, with every digit and in its order', async () => {
   const valueOf = (json: string) => String(parseJsonRecord(Buffer.from(`{ "value" : ${json} }`)).value)
   assert.equal(valueOf('{"b": 9007199254740993, "1": [1.10, 1e400, "\\\\", " ,"]}'), '{"b":9007199254740993,"1":[1.10,1e400,"\\\\"," ,"]}')
   const property = fc.property(fc.array(fc.jsonValue()), (it) => valueOf(JSON.stringify(it, null, 2)) === JSON.stringify(it))
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('the records of kcat and kafkajs are understood', () => {
@@ -96,7 +96,7 @@ test('a field filter compares numbers exactly, and only at its path', () => {
     assert.throws(() => parseFieldCondition(bad), /PATH=VALUE/, bad)
 })
 
-test('a field filter agrees with JSON.parse', () => {
+test('a field filter agrees with JSON.parse', async () => {
   const conditionsOf = (value: unknown, path = ''): string[] =>
     typeof value === 'object' && value !== null
       ? Object.entries(value).flatMap(([name, it]) => conditionsOf(it, `${path}[${Array.isArray(value) ? name : JSON.stringify(name)}]`))
@@ -106,7 +106,7 @@ test('a field filter agrees with JSON.parse', () => {
     const [json, own] = [JSON.stringify(one, null, indent), conditionsOf(one)]
     for (const it of [...own, ...conditionsOf(other)]) assert.equal(searchField(json, it).isMatch, own.includes(it), it)
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('a field filter pauses within long strings, long numbers and deep nesting', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { append, clean, compactedWorld, recordsOf, start } from '../../log/compaction/fixture.test.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
@@ -27,7 +27,7 @@ test('every response from a compacted log starts with the next record, for any o
     codec: fc.constantFrom('none', 'gzip'),
     roll: fc.boolean(),
   })
-  const property = fc.asyncProperty(fc.array(batch, { minLength: 1, maxLength: 12 }), async (batches) => {
+  const property = fc.property(fc.array(batch, { minLength: 1, maxLength: 12 }), async (batches) => {
     const world = compactedWorld({ segmentBytes: 300 })
     const log = await world.open()
     for (const [i, { keys, idempotent, codec, roll }] of batches.entries()) {

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LineSplitter } from './lines.ts'
 import { RecordReader } from './record-reader.ts'
 import { recordText } from './record-text.ts'
 
-test('lines do not depend on the boundaries of chunks', () => {
+test('lines do not depend on the boundaries of chunks', async () => {
   const property = fc.property(fc.array(fc.string({ unit: fc.constantFrom('a', '\n', '\r') })), (chunks) => {
     const splitter = new LineSplitter(1_000)
     const lines = [...chunks.flatMap((it) => [...splitter.push(Buffer.from(it))]), ...splitter.end()].map(String)
     const expected = chunks.join('').split(/\r?\n/)
     assert.deepEqual(lines, expected.at(-1) === '' ? expected.slice(0, -1) : expected)
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('a line above the limit is refused before it ends', () => {
@@ -21,12 +21,12 @@ test('a line above the limit is refused before it ends', () => {
   assert.equal(splitter.lineNumber, 2)
 })
 
-test('the text of any bytes has no control that a terminal acts on', () => {
+test('the text of any bytes has no control that a terminal acts on', async () => {
   const piece = fc.oneof(fc.uint8Array(), fc.constantFrom('\u009b', '\u202e', '\u2066', '\u061c', 'é')).map((it) => Buffer.from(it))
   const property = fc.property(fc.array(piece), (pieces) => {
     assert.doesNotMatch(recordText(Buffer.concat(pieces)).text, /(?!\t)[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/u)
   })
-  fc.assert(property, { seed: 1, numRuns: 300 })
+  await fc.assert(property, { seed: 1, numRuns: 300 })
   assert.deepEqual(recordText(Buffer.from('{"a":"\\n\u00a0"}')), { text: '{"a":"\\n\u00a0"}', isEscaped: false })
 })
 

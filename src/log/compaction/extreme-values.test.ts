@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { runToEnd, unlimitedBudget } from '../../protocol/compression/work-budget.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import {
@@ -109,7 +109,7 @@ function withoutFirstRecord(batch: Buffer, deleteRetentionMs: number): Buffer {
   return result.batch
 }
 
-test('a rewritten batch keeps every int64 timestamp exactly, for any delete.retention.ms', () => {
+test('a rewritten batch keeps every int64 timestamp exactly, for any delete.retention.ms', async () => {
   const boundaries = [INT64_MIN, -(2n ** 53n) - 1n, -2n, -1n, 0n, 2n ** 53n - 1n, 2n ** 53n + 1n, 1_700_000_000_123_456_789n, INT64_MAX]
   const timestamp = fc.oneof(fc.constantFrom(...boundaries), fc.bigInt(INT64_MIN, INT64_MAX))
   const retention = fc.constantFrom(0, 1, 2 ** 31 - 1, 2 ** 52, Number.MAX_SAFE_INTEGER - start, Number.MAX_SAFE_INTEGER, 2 ** 63)
@@ -130,5 +130,5 @@ test('a rewritten batch keeps every int64 timestamp exactly, for any delete.rete
       kept.map((_, i) => [i + 1, i + 1, null]),
     )
   })
-  fc.assert(property, { seed: 534, numRuns: 500 })
+  await fc.assert(property, { seed: 534, numRuns: 500 })
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { errorName } from '../errors.ts'
 import { batchCrcIsValid, maxTimestampAtByte, stampCrc } from './batch-header.ts'
 import { checkProducedBatch, type ProduceRules } from './leader-checks.ts'
@@ -50,7 +50,7 @@ test('a timestamp whose age overflows an int64 counts as a future timestamp, as 
   assert.equal(verdict(int64Min, { timestampAfterMaxMs: noLimitMs }), 'NONE')
 })
 
-test('any timestamps stay exact through recompression, renumbering and a corrected max timestamp', () => {
+test('any timestamps stay exact through recompression, renumbering and a corrected max timestamp', async () => {
   const anchor = fc.constantFrom(int64Min, -(2n ** 53n), 0n, BigInt(now), 2n ** 53n, nanoseconds, int64Max)
   const nearAnchor = fc.tuple(anchor, fc.bigInt(-3n, 3n)).map(([base, delta]) => BigInt.asIntN(64, base + delta))
   const batches = fc.record({
@@ -74,5 +74,5 @@ test('any timestamps stay exact through recompression, renumbering and a correct
     )
     assert.ok(batchCrcIsValid(outcome.records, 0, outcome.records.length))
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import avsc from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type SchemaCodec, SchemaError } from '../codec.ts'
 import { compileSchema } from '../compile.ts'
 
@@ -69,7 +69,7 @@ function samples(): fc.Arbitrary<Sample> {
   })).record
 }
 
-test('random schemas and values have the same bytes as in avsc, and truncated bytes are refused', () => {
+test('random schemas and values have the same bytes as in avsc, and truncated bytes are refused', async () => {
   const property = fc.property(samples(), fc.nat(), ({ schema, value, json }, length) => {
     const bytes = avsc.Type.forSchema(schema as avsc.Schema).toBuffer(value)
     const codec = avro(schema)
@@ -77,7 +77,7 @@ test('random schemas and values have the same bytes as in avsc, and truncated by
     assert.deepEqual(codec.encode(codec.decode(bytes)).payload, bytes)
     assert.throws(() => codec.decode(bytes.subarray(0, length % bytes.length)), /field [ab].*: the payload ends before/)
   })
-  fc.assert(property, { seed: 1, numRuns: 150 })
+  await fc.assert(property, { seed: 1, numRuns: 150 })
 })
 
 test('numbers, logical types and unions have an exact JSON form', () => {
@@ -114,13 +114,13 @@ test('numbers, logical types and unions have an exact JSON form', () => {
   }
 })
 
-test('every long keeps its bytes as a time', () => {
+test('every long keeps its bytes as a time', async () => {
   const codecs = ['time-micros', 'timestamp-millis', 'timestamp-nanos', 'local-timestamp-micros'].map((it) => avro(logical('long', it)))
   const property = fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(0n, 40n), (value, shift) => {
     const { payload } = avro('long').encode(String(value >> shift))
     for (const codec of codecs) assert.deepEqual(codec.encode(codec.decode(payload)).payload, payload)
   })
-  fc.assert(property, { seed: 1, numRuns: 100 })
+  await fc.assert(property, { seed: 1, numRuns: 100 })
 })
 
 test('input may have unquoted large numbers, zone offsets, and bare or named branches', () => {

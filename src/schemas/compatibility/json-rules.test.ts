@@ -42,6 +42,16 @@ test('a reader keeps the exact meaning of a oneOf below not', () => {
   assert.throws(() => codec.decode(Buffer.from('{"y":{"a":1}}')), /field y/)
 })
 
+test('a pattern that is too deep for RE2 still validates, and its comparison assumes the worst', () => {
+  const closed = { type: 'object', additionalProperties: false }
+  const patternProperties = { [`^${'('.repeat(251)}a${')'.repeat(251)}$`]: { type: 'string' } }
+  const deep = json({ ...closed, patternProperties })
+  assert.equal(jsonSchemaValues(deep).encode({ a: 'x' }).payload.toString(), '{"a":"x"}')
+  assert.throws(() => jsonSchemaValues(deep).encode({ a: 1 }), /field a/)
+  assert.deepEqual(incompatibilities(json({ ...closed, patternProperties, title: 'Next' }), deep), [])
+  assert.notDeepEqual(incompatibilities(deep, json({ ...closed, properties: { a: { type: 'string' } } })), [])
+})
+
 test('an unresolved $ref makes a new schema invalid only if the schema uses it', () => {
   const definitions = { unused: { items: { $ref: '#/definitions/missing' } }, remote: { $ref: 'missing.json' } }
   const schema = (type: string): SchemaSource => json({ type, definitions })

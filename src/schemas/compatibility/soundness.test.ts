@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Schema, Validator } from '@cfworker/json-schema'
 import avsc from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { incompatibilities } from '../analysis.ts'
 import type { SchemaSource } from '../codec.ts'
 import { jsonSchemaValues } from '../json/values.ts'
@@ -14,9 +14,10 @@ import { jsonSchemaValues } from '../json/values.ts'
 type Pick = <T>(...choices: [T, ...T[]]) => T
 
 const pairCount = 250
+const tapes = await fc.sample(fc.noBias(fc.uint16Array({ minLength: 61, maxLength: 61 })), { seed: 1, numRuns: pairCount })
 
 function* randomPairs<T>(generate: (pick: Pick) => T): Generator<[T, T]> {
-  for (const tape of fc.sample(fc.noBias(fc.uint16Array({ minLength: 61, maxLength: 61 })), { seed: 1, numRuns: pairCount })) {
+  for (const tape of tapes.map((it) => it.slice())) {
     const [position = 0, change = 0] = tape
     let at = 0
     const pick: Pick = (...choices) => choices[(tape[2 + (at++ % 59)] ?? 0) % choices.length] as (typeof choices)[0]

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import type { SchemaCodec } from '../codec.ts'
 import { compileSchema } from '../compile.ts'
@@ -18,7 +18,7 @@ function compile(schema: string, references: Record<string, string> = {}): Schem
 const roundTrip = (codec: SchemaCodec, json: string): string => codec.decode(codec.encode(json).payload)
 const empty = Buffer.alloc(0)
 
-test('random fields have the same bytes as in the encoder of protobufjs', () => {
+test('random fields have the same bytes as in the encoder of protobufjs', async () => {
   const typed = (values: fc.Arbitrary<unknown>, ...types: string[]): fc.Arbitrary<[string, unknown]> =>
     fc.tuple(fc.constantFrom(...types), values)
   const values = fc.oneof(
@@ -53,7 +53,7 @@ test('random fields have the same bytes as in the encoder of protobufjs', () => 
     assert.deepEqual(JSON.parse(codec.decode(bytes)), json)
     assert.deepEqual(codec.encode(JSON.stringify(json)).payload, bytes)
   })
-  fc.assert(property, { seed: 1, numRuns: 80 })
+  await fc.assert(property, { seed: 1, numRuns: 80 })
 })
 
 test('references and built-in imports resolve, and large numbers stay exact', () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Prng } from '../../base/prng.ts'
 import { brokerConfigs, dynamicOnlyBrokerConfigs } from '../../config/broker-configs.ts'
 import { type ConfigKey, intMax } from '../../config/config-key.ts'
@@ -27,21 +27,17 @@ function stableChoice<T extends { readonly name: string }>(items: readonly T[]):
   })
 }
 
-function valuesOf(key: ConfigKey): fc.Arbitrary<string> {
-  const boundaries = fc.constantFrom(...boundaryValues(key))
+function drawValue(key: ConfigKey, random: Prng): string {
   const range = integerRange(key)
-  return range === null
-    ? boundaries
-    : fc.oneof({ weight: 4, arbitrary: boundaries }, { weight: 1, arbitrary: fc.bigInt(range).map(String) })
+  if (range === null || random.chance(0.8)) return random.pick(boundaryValues(key))
+  const bits = (BigInt(random.uint32()) << 32n) | BigInt(random.uint32())
+  return String(range.min + (bits % (range.max - range.min + 1n)))
 }
 
 function settingsOf(keys: Iterable<ConfigKey>, maxLength: number): fc.Arbitrary<Settings> {
   const drawable = [...keys].filter((key) => key.acted && boundaryValues(key).length > 0)
   // The value has its own seed, because keys differ in how many random numbers a value takes.
-  const entry = fc.tuple(stableChoice(drawable), draws).map(([key, draw]) => {
-    const [value = ''] = fc.sample(fc.noBias(valuesOf(key)), { seed: draw, numRuns: 1 })
-    return [key.name, value] as const
-  })
+  const entry = fc.tuple(stableChoice(drawable), draws).map(([key, draw]) => [key.name, drawValue(key, new Prng(draw))] as const)
   return fc.array(entry, { maxLength, size: 'max' }).map((entries) => Object.fromEntries(entries))
 }
 
@@ -83,11 +79,11 @@ const scenarios: fc.Arbitrary<Scenario> = fc.record({
 
 test('no valid setting or request field crashes a node, trips a contained error or loses a record', async () => {
   let acknowledged = 0
-  const property = fc.asyncProperty(fc.noBias(scenarios), async (scenario) => {
+  const property = fc.property(fc.noBias(scenarios), async (scenario) => {
     const coverage = await runScenario(scenario)
     acknowledged += coverage?.acknowledged ?? 0
   })
-  await fc.assert(property, { seed, numRuns, includeErrorInReport: true })
+  await fc.assert(property, { seed, numRuns })
   assert.ok(acknowledged > numRuns, `only ${acknowledged} records were acknowledged`)
 })
 

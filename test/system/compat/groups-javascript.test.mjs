@@ -198,9 +198,9 @@ describe('@platformatic/kafka groups', () => {
       t.after(() => member.close())
       await fixture.waitCommitted(topic, topic, 2, 10)
       const listed = await admin.listGroups({ types: [protocol] })
-      assert.deepEqual([listed.get(topic)?.state, listed.get(topic)?.groupType.toLowerCase()], ['STABLE', protocol])
+      assert.deepEqual([listed.get(topic)?.state, listed.get(topic)?.groupType.toLowerCase()], ['Stable', protocol])
       await member.close()
-      await until('the group is empty', async () => (await admin.listGroups({ states: ['EMPTY'], types: [protocol] })).has(topic))
+      await until('the group is empty', async () => (await admin.listGroups({ states: ['Empty'], types: [protocol] })).has(topic))
       const [offsets] = await admin.listConsumerGroupOffsets({ groups: [topic] })
       assert.deepEqual(
         offsets?.topics

@@ -31,7 +31,7 @@ export function accepted<T>(field: string, result: T | Refusal): T {
 
 /** Unknown parameters are errors, because a misspelled `dryRun` would otherwise apply the change. */
 export function queryOf(http: HttpContext, fields: v.ObjectEntries): Record<string, unknown> {
-  const entries = Object.entries(http.req.queries()).map(([name, values]) => {
+  const entries = Object.entries(http.req.queries()).map(([name, values = []]) => {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined
     if (field === undefined) {
       const known = Object.keys(fields).join(', ') || 'none'

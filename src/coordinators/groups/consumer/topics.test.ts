@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import { assignmentOf, ConsumerHarness, owned, topic } from './fixture.test.ts'
 
 describe('topic changes', () => {
@@ -64,6 +65,27 @@ describe('regular expressions', () => {
     const response = harness.join('a', { subscribedTopicNames: null, subscribedTopicRegex: 'rder' })
     assert.deepEqual(assignmentOf(response), {})
     assert.equal(response.memberEpoch, 1)
+  })
+
+  test('match no topic if a stored one nests more than 250 groups, and the other members continue', () => {
+    const nested = `${'('.repeat(251)}order.*${')'.repeat(251)}`
+    const harness = new ConsumerHarness()
+    assert.equal(harness.join('a', { ...orders, subscribedTopicRegex: nested }).errorCode, ErrorCode.INVALID_REGULAR_EXPRESSION)
+    harness.join('a', orders)
+    // Kafka and Odradek 0.8.0 accept and store such a pattern.
+    const stored = harness.log.splice(0).map((record): GroupRecord => {
+      if (record.type === 'consumerGroupRegularExpression') return { ...record, key: { ...record.key, regularExpression: nested } }
+      if (record.type !== 'consumerGroupMemberMetadata' || record.value === null) return record
+      return { ...record, value: { ...record.value, subscribedTopicRegex: nested } }
+    })
+    harness.log.push(...stored)
+    harness.failOver()
+    harness.setTopics(topic('orders-2', 1))
+    const response = harness.heartbeat({ memberEpoch: 2 })
+    assert.equal(response.errorCode, ErrorCode.NONE)
+    assert.deepEqual(assignmentOf(response), {})
+    assert.deepEqual(assignmentOf(harness.join('b', { subscribedTopicNames: ['clicks'] })), { clicks: [0, 1] })
+    harness.check()
   })
 
   test('are resolved again only when a matching topic is created or deleted', () => {

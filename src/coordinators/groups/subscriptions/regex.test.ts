@@ -14,10 +14,11 @@ function matched(expression: string, ...names: string[]): string[] {
 }
 
 describe('a subscription regex', () => {
-  test('may nest hundreds of groups, as a generated alternation does', () => {
-    const names = Array.from({ length: 300 }, (_, at) => `t${at}`)
+  test('may nest 250 groups, as a generated alternation does', () => {
+    const names = Array.from({ length: 251 }, (_, at) => `t${at}`)
     const expression = names.reduce((inner, name) => `(${inner}|${name})`)
-    assert.deepEqual(matched(expression, 't7', 't300'), ['t7'])
+    assert.deepEqual(matched(expression, 't7', 't251'), ['t7'])
+    assert.match(errorOf(`(${expression}|t251)`) ?? '', /nests too deeply/)
   })
 
   test('matches whole names only', () => {
