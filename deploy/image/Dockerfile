@@ -12,12 +12,13 @@ RUN node --eval "const settings = require('./tsconfig.json'); \
     settings.include = ['src/**/index.ts', 'src/**/types.ts']; \
     fs.writeFileSync('tsconfig.json', JSON.stringify(settings))"
 # The image holds the files of the npm package, and the locked versions of its dependencies.
+# --engine-strict refuses a base whose Node is too old, such as a cached copy of an earlier Node 26.
 RUN npm pack \
     && mkdir /opt/odradek \
     && tar -xzf odradek-*.tgz -C /opt/odradek --strip-components=1 \
     && cp package-lock.json .npmrc /opt/odradek \
     && cd /opt/odradek \
-    && npm ci --omit=dev --ignore-scripts
+    && npm ci --omit=dev --ignore-scripts --engine-strict
 
 FROM ${BASE}
 LABEL org.opencontainers.image.title="Odradek" \

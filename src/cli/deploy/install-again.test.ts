@@ -10,7 +10,6 @@ import { readCluster, writeHostFolder } from './cluster-directory.ts'
 import { init } from './init.ts'
 import { install, type InstallFlags } from './install.ts'
 import { nextRevision, replacementProblem, type Revision } from './revisions.ts'
-import { asOwner } from './service.ts'
 import { wrongHostWarning } from './wrong-host.ts'
 
 const mainPath = fileURLToPath(import.meta.url)
@@ -64,20 +63,6 @@ test('a host takes new keys from any checkout, and keeps its settings', async ()
     )
   }
   assert.deepEqual([read(etc, 'server.properties'), read(etc, 'applied.properties')], [config, config])
-})
-
-test('a Node that cannot switch to the service user is refused where it must', { skip: process.getuid === undefined }, async (t) => {
-  const { prefix, run } = setUp()
-  const posix = process as Required<NodeJS.Process>
-  t.mock.method(posix, 'getuid', () => 0)
-  t.mock.method(posix, 'setegid', () => assert.fail('setegid() disabled.'))
-  await assert.rejects(run(undefined, { user: 'nobody' }), /cannot switch to the service user: setegid\(\) disabled\. Install a newer Node/)
-  assert.deepEqual(readdirSync(prefix), [])
-
-  // An installation without a service user does not switch, but running its node as that user would.
-  await run()
-  await assert.rejects(run(undefined, { user: 'nobody', foreground: true, check: true }), /cannot switch to the service user/)
-  assert.throws(() => asOwner({ uid: 1, gid: 1 }, () => assert.fail('the work ran')), /cannot switch to the service user/)
 })
 
 test('install refuses a reference to a secret', async () => {

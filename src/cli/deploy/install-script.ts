@@ -1,4 +1,8 @@
+import { nodeVersionMin } from '../../base/node-version.ts'
+
 export const archiveName = 'odradek.tar.gz'
+
+const [nodeMajorMin, nodeMinorMin] = nodeVersionMin.split('.')
 
 /** The script is the same for every host, so no name or setting can become shell code. */
 export const installScript = `#!/bin/sh
@@ -30,6 +34,12 @@ elif [ "$(id -u)" != 0 ]; then
   fail 'Run this script as root, or pass --prefix DIR to install as the current user.'
 fi
 
+version=$(node --version) || fail 'Odradek needs Node ${nodeVersionMin} or newer, but no Node runs on this host.'
+version=\${version#v}
+major=\${version%%.*} minor=\${version#*.}
+[ "$major" -gt ${nodeMajorMin} ] || { [ "$major" -eq ${nodeMajorMin} ] && [ "\${minor%%.*}" -ge ${nodeMinorMin} ]; } ||
+  fail "Odradek needs Node ${nodeVersionMin} or newer, but this is Node $version."
+
 umask 022
 releases=$prefix/opt/odradek
 # The folder's archive serves only the first installation, so that an old folder cannot undo an upgrade.
@@ -43,7 +53,7 @@ if [ -n "$archive" ]; then
   tar -xzf - -C "$unpacked" --no-same-owner --no-same-permissions < "$archive" || fail "Cannot unpack $archive. Copy it again."
   release=$(ls "$unpacked")
   [ -x "$unpacked/$release/bin/odradek" ] || fail "$archive is not a release archive of Odradek."
-  "$unpacked/$release/bin/odradek" --version > /dev/null || fail "$release does not run on this host. It needs Node 20.19 or newer."
+  "$unpacked/$release/bin/odradek" --version > /dev/null || fail "$release does not run on this host."
   # Two builds can have one name.
   name=$release copy=1
   while [ -d "$releases/$release" ] && ! diff -r -x '*.code-cache' -x .staged "$unpacked/$name" "$releases/$release" > /dev/null 2>&1; do

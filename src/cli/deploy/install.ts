@@ -28,7 +28,6 @@ import { replacementProblem } from './revisions.ts'
 import { secretIdOf } from './secrets.ts'
 import {
   asOwner,
-  checkCanChangeUser,
   checkVisibleToService,
   dropPrivileges,
   ensureUser,
@@ -163,7 +162,6 @@ function checkService({ user, program, usesSystemd }: Service, { config, change 
   const directories = directoriesOf(config)
   if (usesSystemd) checkVisibleToService([...program, ...directories])
   else if (flags.restart === true) throw usageProblem('--restart needs systemd. Install without it, and restart the node yourself.')
-  if (user !== null && (change.kind === 'format' || flags.foreground === true)) checkCanChangeUser()
   if (change.kind !== 'format') return
   for (const directory of directories) checkOwnable(directory, user)
   checkMounted(systemPorts(silentLog).disk, config)

@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { messageOf } from '../../base/log-text.ts'
 import { exitCodes, StartProblem, usageProblem } from '../../node/exit-codes.ts'
 import type { Owner } from './files.ts'
 
@@ -118,23 +117,9 @@ export function startUnit(verb: 'start' | 'restart'): void {
   runTool('systemctl', verb, 'odradek')
 }
 
-/** Node 20 forbids a change of the user if it is linked to an unpatched libuv that has io_uring. @throws StartProblem */
-export function checkCanChangeUser(): void {
-  try {
-    process.setegid?.(process.getegid?.() ?? 0)
-  } catch (error) {
-    throw new StartProblem(
-      exitCodes.failed,
-      `${process.execPath} (${process.version}) cannot switch to the service user: ${messageOf(error)} ` +
-        'Install a newer Node, or the build from nodejs.org.',
-    )
-  }
-}
-
 /** Runs synchronous work with the rights of `owner`, so that root creates nothing in a directory that the service controls. */
 export function asOwner<T>(owner: Owner | null, work: () => T): T {
   if (owner === null) return work()
-  checkCanChangeUser()
   process.setegid?.(owner.gid)
   process.seteuid?.(owner.uid)
   try {

@@ -219,6 +219,25 @@ test('a failed login names its remedy, and root needs no sudo', linux, async (t)
   await assert.rejects(connect({ env: { PATH: path('none') } }), /Install the OpenSSH client/)
 })
 
+test('the login and the install script refuse an old Node, and change nothing', linux, async (t) => {
+  const { connect, env, root, tool, write, path, archive } = machine(t)
+  const refusal = (version) => `Odradek needs Node 26.15 or newer, but this is Node ${version}.`
+  write('old-node.cjs', "Object.defineProperty(process, 'version', { value: 'v26.9.0' })")
+  const login = connect({ env: { ...env, NODE_OPTIONS: `--require ${path('old-node.cjs')}` } })
+  await assert.rejects(login, (error) => error.kind === 'unsupported' && error.message.endsWith(`/node: ${refusal('26.9.0')}`))
+
+  write('install', installScript)
+  writeFileSync(path('release.tar.gz'), (await archive('')).bytes)
+  const installWith = (script) => {
+    tool('node', script)
+    return spawnSync(path('install'), ['--prefix', root, '--archive', path('release.tar.gz')], { env, encoding: 'utf8' })
+  }
+  for (const version of ['20.19.0', '26.9.0']) assert.equal(installWith(`echo v${version}`).stderr, `${refusal(version)}\n`)
+  assert.match(installWith('exit 127').stderr, /no Node runs on this host/)
+  assert.equal(existsSync(path('opt')), false)
+  for (const version of ['26.15.0', '27.0.0']) assert.equal(installWith(`echo v${version}`).status, 0)
+})
+
 test('a host that hangs is unreachable', linux, async (t) => {
   const { connect, tool } = machine(t)
   tool('ssh', 'exec sleep 300')

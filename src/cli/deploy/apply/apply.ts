@@ -66,6 +66,8 @@ export async function applyWith({ context, connect, openCluster }: ApplyDeps, gi
     const journal = new Journal(flags.cluster, description, sessions, (it) => context.note(it))
     if (flags.history === true && journal.hasMajority) return printHistory(context, journal.state)
     if (flags.history === true) throw unreachableError(unreachable)
+    // Skipping such a host would leave its node on the old release after all others have changed.
+    if (missed.some((it) => it.kind === 'unsupported')) throw new CommandError('Nothing was changed.')
     // Without a host, a checkout cannot resolve its secrets, and that error would hide the cause.
     if (sessions.length === 0) {
       printPlan(context, emptyPlan, { refusals: [], warnings: [] }, unreachable)

@@ -71,6 +71,7 @@ export class Machine {
   isEnabled = true
   isReachable = true
   isLocked = false
+  hasOldNode = false
   isMember = true
   isDrained = false
   hasCrashed = false
@@ -237,6 +238,7 @@ export class World {
     const id = Number(name.slice(1))
     const it = this.node(id)
     if (!it.isReachable || it.isLocked) throw new HostError(name, it.isLocked ? 'locked' : 'unreachable', 'no session')
+    if (it.hasOldNode) throw new HostError(name, 'unsupported', 'Its Node is too old.')
     const write = (files: HostFiles): void => void (it.files = { ...it.files, ...files })
     const restart = (): ServiceState => {
       assert.ok(this.acceptsDowntime || !this.isUp(it) || this.hasMajority(it), `unsafe stop of node ${id} after ${this.events.join()}`)

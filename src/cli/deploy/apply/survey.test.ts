@@ -119,3 +119,12 @@ test("a directory of 0.6.0 without the hosts' folders still gets a plan", async 
   assert.equal(await world.apply({ cluster: world.checkout(), dryRun: true }), 'ok', world.output)
   assert.match(world.output, /lacks the hosts' folders/)
 })
+
+test('one host with an old Node stops the run before any node does, unless --host leaves it out', async () => {
+  const world = new World()
+  await world.apply({ archive: archive('1.0.0') })
+  world.node(3).hasOldNode = true
+  assert.equal(await world.apply({ archive: archive('1.1.0') }), 'failed')
+  assert.deepEqual([world.output, world.events], ['h3: Its Node is too old.\nNothing was changed.', []])
+  assert.equal(await world.apply({ archive: archive('1.1.0'), host: ['h1'] }), 'ok', world.output)
+})

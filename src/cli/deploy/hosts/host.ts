@@ -8,7 +8,7 @@ import type { Identity, Inventory } from '../uninstall/removal.ts'
 export type HostFiles = Readonly<Record<string, string>>
 
 export interface Release {
-  /** For display, such as odradek-0.5.0. Two releases can have one name. */
+  /** For display, such as odradek-0.9.0. Two releases can have one name. */
   readonly name: string
   /** Identifies the release by its files, however they were packed. */
   readonly digest: string
@@ -152,8 +152,11 @@ export interface Session {
 /** Logs in, and takes the host's lock. */
 export type Connect = (name: string) => Promise<Host>
 
-/** `unreachable`: there is no session, so a step that was under way may have happened. `locked`: another run has the host. */
-export type HostErrorKind = 'unreachable' | 'locked' | 'failed'
+/**
+ * `unreachable`: there is no session, so a step that was under way may have happened. `locked`: another run has the host.
+ * `unsupported`: the host's Node is too old.
+ */
+export type HostErrorKind = 'unreachable' | 'locked' | 'unsupported' | 'failed'
 
 /** The message starts with the host's name. */
 export class HostError extends Error {

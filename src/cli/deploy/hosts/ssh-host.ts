@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
 import { Duplex } from 'node:stream'
+import { nodeVersionProblem } from '../../../base/node-version.ts'
 import { NetworkError } from '../../../base/ports.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
 import { type Archive, type Change, type Connect, type DialTarget, type Host, HostError } from './host.ts'
@@ -44,18 +45,15 @@ const defaultOptions = [
   'RemoteCommand=none',
 ]
 
+/** Runs on any Node, and responds with its version and path. */
 const loader = `
-if (parseInt(process.versions.node) < 20) {
-  console.error(process.execPath + " is " + process.version + ". Install Node 20.19 or newer.")
-  process.exit(1)
-}
 const lines = require("readline").createInterface({ input: process.stdin })
 lines.once("line", (line) => {
   lines.close()
   const text = Buffer.from(line, "base64").toString()
   setImmediate(new Function("require", "programText", text), require, text)
 })
-console.log("${responseMarker}{}")`
+console.log("${responseMarker}" + JSON.stringify({ value: [process.version, process.execPath] }))`
 
 /** The shell reads ahead, so nothing may follow until the loader responds. The service's Node is preferred to the user's. */
 const loginScript = `{
@@ -90,7 +88,9 @@ async function logIn(name: string, options: SshOptions): Promise<Session> {
   const login: Promise<unknown> = session.exchange('login', loginScript, loginMsMax).finally(() => logins.delete(login))
   logins.add(login)
   try {
-    await login
+    const [version, path] = (await login) as [string, string]
+    const problem = nodeVersionProblem(version)
+    if (problem !== null) throw new HostError(name, 'unsupported', `${path}: ${problem}`)
     await session.exchange('login', program, loginMsMax)
     const holder = options.readOnly === true ? null : `process ${process.pid} on ${hostname()}`
     await session.request({ step: 'lock', values: [options.root ?? '/', holder] }, loginMsMax)
