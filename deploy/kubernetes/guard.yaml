@@ -109,7 +109,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          command: [odradek, kubernetes, guard, "odradek", --render=8d3ed020ba7855d7, --ready-file=/tmp/ready]
+          command: [odradek, kubernetes, guard, "odradek", --render=50f807fcf18b4757, --ready-file=/tmp/ready]
           env:
             - name: POD_NAMESPACE
               valueFrom:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: odradek
   annotations:
-    odradek.io/render: 8d3ed020ba7855d7
+    odradek.io/render: 50f807fcf18b4757
 spec:
   serviceName: odradek-headless
   replicas: 3

@@ -47,7 +47,7 @@ function checkGeneratedSignOn(layer: ConfigLayer, report: ReportProblem): void {
   for (const { name } of [groupsClaim, principalPrefix])
     if (values.text(name) === null) report(values.sourceOf(name), `is required on listener CLIENT, because ${adminGroup.name} is set`)
   const [keysUrl, allowEveryone] = ['sasl.oauthbearer.jwks.endpoint.url', 'allow.everyone.if.no.acl.found']
-  // Without this key, a release that ignores the principal prefix refuses to start.
+  // Without this key, Kafka, which ignores the principal prefix, refuses to start.
   if (values.text(keysUrl) !== null)
     report(
       values.sourceOf(keysUrl),

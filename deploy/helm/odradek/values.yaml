@@ -14,7 +14,7 @@ image:
   registry: ''
   # The image's name in that registry.
   repository: odradek
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. A version before 0.8.0 is refused.
   tag: ''
   # If empty, Kubernetes chooses it from the tag.
   pullPolicy: ''
@@ -26,6 +26,8 @@ image:
 controllers: 3
 # All pods. Those after the controllers are only brokers. The default is the number of controllers.
 replicas: null
+# Stops all pods, and keeps their volumes. The guard is ready when the last pod is gone. An upgrade from a release before 0.8.0 needs this.
+stopped: false
 # The default is derived from the namespace, the name and the number of controllers.
 # Set it if clusters with the same names mirror each other or share a bucket.
 clusterId: ''
@@ -33,7 +35,6 @@ clusterId: ''
 # fsync or replication. With fsync, acknowledged records survive a power loss on all machines. replication is faster.
 # If empty, a new cluster uses fsync, and an existing one keeps its mode. So to undo replication, set fsync.
 # A cluster-wide log.flush.interval.messages from `odradek config set` or a restored backup overrides this value.
-# An image of 0.7.0 or earlier is durable only with an explicit fsync.
 durability: ''
 
 # Broker settings, such as num.partitions: 6. Those that the chart derives, such as listeners, are refused.
@@ -79,7 +80,7 @@ oidc:
   caSecret: ''
 
 # If enabled, an Ingress serves the console at host, through the controller of className.
-# Requires auth.enabled. It serves no metrics, unless the image is of 0.7.0 or earlier.
+# Requires auth.enabled. It serves no metrics.
 ingress:
   enabled: false
   host: ''

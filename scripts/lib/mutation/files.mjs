@@ -79,6 +79,9 @@ export const testsByFile = {
   // Whether a loss was accepted
   'src/admin/loss/consent.ts': ['src/admin/loss/consent.test.ts'],
 
+  // Whether a node may start beside the running releases
+  'src/admin/old-releases.ts': ['src/admin/old-releases.test.ts'],
+
   // Whether a host may be changed
   'src/cli/deploy/apply/host-obstacles.ts': ['src/cli/deploy/apply/host-obstacles.test.ts'],
   'src/cli/deploy/dynamic-settings.ts': ['src/cli/deploy/dynamic-settings.test.ts'],

@@ -17,7 +17,7 @@ import { SystemEntropy } from '../../node/system/entropy.ts'
 import { readUserFile } from '../../node/text-encoding.ts'
 import type { Terminal } from '../cluster/terminal.ts'
 import type { Archive } from './hosts/host.ts'
-import { archiveOf } from './hosts/packed-release.ts'
+import { archiveOf, checkTarget } from './hosts/packed-release.ts'
 import { caFilesOf, createAuthority, readAuthority, shortLifeWarnings } from './authority.ts'
 import type { CaFlags, NameFlags } from './certificate-options.ts'
 import { clientConfigOf, writeAdminLogin, writeCluster, writeHostFolder } from './cluster-directory.ts'
@@ -67,7 +67,9 @@ const repairDelayMs = 900_000
 /** Also records the release's digest in cluster.json. @throws StartProblem */
 export async function initPinned(terminal: Terminal, flags: InitFlags, mainPath: string): Promise<void> {
   const bytes = readArchive(flags, mainPath)
-  init(terminal, flags, mainPath, bytes && (await archiveOf(bytes, flags.archive ?? 'this release')))
+  const archive = bytes && (await archiveOf(bytes, flags.archive ?? 'this release'))
+  if (archive !== null) await checkTarget(archive)
+  init(terminal, flags, mainPath, archive)
 }
 
 /** @throws StartProblem */

@@ -29,6 +29,7 @@ export function addSetupCommands(kubernetes: Command, run: Run): void {
       run(command, async (it) => (await import('./setup-apply.ts')).applyFiles(it, flags)),
     )
 
+  // The chart of 0.8.0 runs these two with any pinned image, also this one.
   clusterCommand(kubernetes, 'wait', 'wait for a controller, and for enough brokers if one of the topics is missing')
     .argument('[topic...]', 'the topics to be created')
     .requiredOption('--pods <n>', 'number of pods', brokerCount)

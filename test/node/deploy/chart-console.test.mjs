@@ -1,11 +1,10 @@
 // @tier integration
 // @needs little-cpu
-// The chart's settings for a published console, and their effect on an image of 0.7.0.
+// The chart's settings for a published console.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { newProblems } from '../../../dist/cli/kubernetes/guard/pod-settings.js'
 import { without } from '../../rig/peers.mjs'
-import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
 import { render } from './charts.mjs'
 
 describe('the chart', { skip: without('helm') }, () => {
@@ -32,15 +31,6 @@ describe('the chart', { skip: without('helm') }, () => {
   })
 
   test('refuses a client secret that would have no effect', () => {
-    assert.throws(() => render({ ...withSecret, image: { tag: '0.7.0' } }), /newer than 0.7.0/)
     assert.throws(() => render({ ...withSecret, config: { 'odradek.console.oidc.client.secret': 'a' } }), /contradicts/)
-  })
-
-  test("0.7.0's node and guard accept the public hosts", { skip: withoutHistory(releases['0.7.0']) }, async () => {
-    const load = (path) => loadReleased(releases['0.7.0'], path)
-    const [guard, names] = await Promise.all([load('cli/kubernetes/guard/pod-settings.js'), load('config/unknown-names.js')])
-    const pinned = { image: { tag: '0.7.0' } }
-    assert.deepEqual(guard.newProblems(containerOf({ ...values, ...pinned }), [containerOf({ ...secured, ...pinned })]), [])
-    assert.equal(names.adviceFor('odradek.http.public.hosts', 'console.example').harmless, true)
   })
 })

@@ -10,19 +10,19 @@ import { releases, releasedMain, withoutHistory } from '../../rig/released.mjs'
 import { releasedChart, render } from './charts.mjs'
 import { Pods } from './pods.mjs'
 
-const release070 = releases['0.7.0']
-const skip = without('helm') || withoutHistory(release070)
+const skip = without('helm') || withoutHistory(releases['0.7.0'])
 const volumePath = '/var/lib/kafka/data'
 
 /** Returns a function that runs a revision's pod, and resolves with whether its broker is durable. */
 function release(t) {
   let volume = ''
-  return async ({ isReleased = false, durability = '' }) => {
-    const objects = render({ controllers: 1, durability }, isReleased ? { chart: releasedChart(release070) } : {})
+  return async ({ version = '', durability = '' }) => {
+    const isReleased = version !== ''
+    const objects = render({ controllers: 1, durability }, isReleased ? { chart: releasedChart(releases[version]) } : {})
     const [{ container, start, port }] = await new Pods(t, objects).createNodes()
     if (isReleased) {
       rmSync(container.path('/opt/odradek'))
-      symlinkSync(join(releasedMain(release070), '../../..'), container.path('/opt/odradek'))
+      symlinkSync(join(releasedMain(releases[version]), '../../..'), container.path('/opt/odradek'))
     }
     if (existsSync(volume)) cpSync(volume, container.path(volumePath), { recursive: true })
     volume = container.path(volumePath)
@@ -35,16 +35,16 @@ function release(t) {
   }
 }
 
-void test('a new installation is durable, also after a return to 0.7.0, until a value says otherwise', { skip }, async (t) => {
+void test('a new installation is durable, also after a return to 0.8.0, until a value says otherwise', { skip }, async (t) => {
   const isDurable = release(t)
   assert.equal(await isDurable({}), true)
-  assert.equal(await isDurable({ isReleased: true }), true)
+  assert.equal(await isDurable({ version: '0.8.0' }), true)
   assert.equal(await isDurable({ durability: 'replication' }), false)
 })
 
 void test('an installation of 0.7.0 keeps its mode, until a value says otherwise', { skip }, async (t) => {
   const isDurable = release(t)
-  assert.equal(await isDurable({ isReleased: true }), false)
+  assert.equal(await isDurable({ version: '0.7.0' }), false)
   assert.equal(await isDurable({}), false)
   assert.equal(await isDurable({ durability: 'fsync' }), true)
 })

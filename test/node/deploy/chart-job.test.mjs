@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
+import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
-import { contentOf, render, securedValues } from './charts.mjs'
+import { contentOf, releasedChart, render, securedValues } from './charts.mjs'
 import { execute } from './containers.mjs'
 import { Pods } from './pods.mjs'
 
@@ -12,28 +13,9 @@ const skip = without('helm', 'kcat') || (process.platform !== 'linux' && 'needs 
 
 const jobOf = (objects) => objects.find((it) => it.metadata.name.startsWith('odradek-setup-'))
 
-void test(
-  'with an image of 0.6, the Job waits for the largest replication factor, and not for every pod',
-  { skip: without('helm') },
-  () => {
-    const job = jobOf(render({ image: { tag: '0.6.0' }, replicas: 5, topics: [{ name: 'a' }, { name: 'b', replicationFactor: 2 }] }))
-    assert.match(job.spec.template.spec.containers[0].command.at(-1), /^odradek kubernetes wait --pods 5 --brokers 3 .* -- a b\n/)
-  },
-)
-
-void test('with a pinned older image, the Job uses the commands of that image', { skip: without('helm') }, () => {
-  const job = jobOf(render({ image: { tag: '0.4.0' }, topics: [{ name: 'a' }] }))
-  assert.equal(
-    job.spec.template.spec.containers[0].command.at(-1),
-    'odradek health --wait 10m\nodradek topic create --if-not-exists -- a\n',
-  )
-})
-
-void test('only an image that is known to have it gets the single command', { skip: without('helm') }, () => {
-  const programOf = (tag) => jobOf(render({ image: { tag }, topics: [{ name: 'a' }] })).spec.template.spec.containers[0].command[0]
-  assert.deepEqual(['', '8.0.0', 'stable'].map(programOf), ['odradek', 'bash', 'bash'])
-  for (const tag of ['0.6.0', 'v0.6.0'])
-    assert.throws(() => render({ image: { tag }, resourcesFile: 'topics: {}' }), /requires an image newer than 0.6/)
+void test('a pinned image gets the same Job', { skip: without('helm') }, () => {
+  const commandOf = (tag) => jobOf(render({ image: { tag }, topics: [{ name: 'a' }] })).spec.template.spec.containers[0].command
+  for (const tag of ['0.8.0', 'stable']) assert.deepEqual(commandOf(tag), commandOf(''))
 })
 
 void test('resourcesFile reaches the Job unchanged, and a change restarts no node', { skip: without('helm') }, () => {
@@ -50,42 +32,46 @@ void test('resourcesFile reaches the Job unchanged, and a change restarts no nod
 })
 
 if (runsAllVariants)
-  void test('the Job finds nothing to change after the script of 0.6, and then applies a file', { skip }, async (t) => {
-    const values = {
-      ...securedValues,
-      controllers: 1,
-      replicas: 1,
-      external: { enabled: false },
-      schemaRegistry: { enabled: false },
-      topics: [
-        { name: 'orders', config: { 'retention.ms': 604800000 } },
-        { name: 'orders', partitions: 9, config: { 'retention.ms': '2d', 'cleanup.policy': '[compact,delete]' } },
-      ],
-    }
-    const pods = new Pods(t, render(values))
-    const [node] = await pods.createNodes()
-    await node.start()
-    const upgrade = async (more, expected = 0) => {
-      const { status, stdout, stderr } = await pods.runSetupOf(render({ ...values, ...more }))
-      assert.equal(status, expected, stderr)
-      return stderr + stdout
-    }
-    await upgrade({ image: { tag: '0.6.0' } })
-    assert.equal(await upgrade({}), 'Applied 0 changes.\n')
+  void test(
+    "the Job finds nothing to change after the script of 0.8.0's chart, and then applies a file",
+    { skip: skip || withoutHistory(releases['0.8.0']) },
+    async (t) => {
+      const values = {
+        ...securedValues,
+        controllers: 1,
+        replicas: 1,
+        external: { enabled: false },
+        schemaRegistry: { enabled: false },
+        topics: [
+          { name: 'orders', config: { 'retention.ms': 604800000 } },
+          { name: 'orders', partitions: 9, config: { 'retention.ms': '2d', 'cleanup.policy': '[compact,delete]' } },
+        ],
+      }
+      const pods = new Pods(t, render(values))
+      const [node] = await pods.createNodes()
+      await node.start()
+      const upgrade = async (more, expected = 0, options = {}) => {
+        const { status, stdout, stderr } = await pods.runSetupOf(render({ ...values, ...more }, options))
+        assert.equal(status, expected, stderr)
+        return stderr + stdout
+      }
+      await upgrade({ image: { tag: '0.9.0' } }, 0, { chart: releasedChart(releases['0.8.0']) })
+      assert.equal(await upgrade({}), 'Applied 0 changes.\n')
 
-    pods.objects.push({ kind: 'Secret', metadata: { name: 'mailer' }, data: { password: btoa('mailer-secret') } })
-    const setupJob = { extraEnv: [{ name: 'MAILER', valueFrom: { secretKeyRef: { name: 'mailer', key: 'password' } } }] }
-    const resourcesFile = `
+      pods.objects.push({ kind: 'Secret', metadata: { name: 'mailer' }, data: { password: btoa('mailer-secret') } })
+      const setupJob = { extraEnv: [{ name: 'MAILER', valueFrom: { secretKeyRef: { name: 'mailer', key: 'password' } } }] }
+      const resourcesFile = `
       topics: { no: {} }
       queues: { emails: {} }
       users: { mailer: { password: { env: MAILER }, acls: [{ role: consumer, queues: [emails] }] } }`
-    assert.match(await upgrade({ resourcesFile, setupJob }), /created queue emails.*created user mailer.*acls mailer/s)
+      assert.match(await upgrade({ resourcesFile, setupJob }), /created queue emails.*created user mailer.*acls mailer/s)
 
-    await node.container.exec(['odradek', 'produce', 'no'], 'one\n')
-    const deletion = { resourcesFile: 'topics: { no: { absent: true } }' }
-    assert.match(await upgrade(deletion, 64), /add "no" to the chart's value setupJob.allowLoss\.\n.*Nothing was changed/)
-    assert.match(await upgrade({ ...deletion, setupJob: { allowLoss: ['no'] } }), /deleted topic no/)
-  })
+      await node.container.exec(['odradek', 'produce', 'no'], 'one\n')
+      const deletion = { resourcesFile: 'topics: { no: { absent: true } }' }
+      assert.match(await upgrade(deletion, 64), /add "no" to the chart's value setupJob.allowLoss\.\n.*Nothing was changed/)
+      assert.match(await upgrade({ ...deletion, setupJob: { allowLoss: ['no'] } }), /deleted topic no/)
+    },
+  )
 
 if (runsAllVariants)
   void test('the Job applies topics, users and ACLs while a pod is down, and kcat logs in with PLAIN', { skip }, async (t) => {

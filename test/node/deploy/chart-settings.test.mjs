@@ -8,7 +8,6 @@ import { intendedKey } from '../../../dist/config/unknown-names.js'
 import { validateValue } from '../../../dist/config/values.js'
 import { without } from '../../rig/peers.mjs'
 import { render, securedValues } from './charts.mjs'
-import { execute } from './containers.mjs'
 
 function refusalsOf(values) {
   try {
@@ -81,21 +80,5 @@ describe("the chart's checks", { skip: without('helm') }, () => {
     assert.deepEqual(newProblems(container, [{ ...container, env: [] }]), [])
     const env = [...container.env, { name: 'KAFKA_LOG_ROLL_MS', value: '0' }]
     assert.equal(newProblems({ ...container, env }, [container]).length, 1)
-  })
-
-  test("of Argo CD's hook refuse a release for which the guard lists obstacles", async () => {
-    const [{ command }] = render({ image: { tag: '0.5.0' } }).find((it) => it.kind === 'Pod').spec.containers
-    assert.equal((await execute(['env', 'obstacles_0_5=', 'obstacles_0_6=Other.', ...command])).status, 0)
-    const { status, stdout } = await execute(['env', 'obstacles_0_5=Resume "payouts".', ...command])
-    assert.equal(status, 1)
-    assert.match(stdout, /^Resume "payouts".\nThe change of image is refused/)
-  })
-
-  test("of Argo CD's hook refuse a return to 0.6.0, but not the chart's own image", async () => {
-    const statusWith = async (tag) => {
-      const [{ command }] = render({ image: { tag } }).find((it) => it.kind === 'Pod').spec.containers
-      return (await execute(['env', 'obstacles_0_6=Delete the rate limit.', ...command])).status
-    }
-    assert.deepEqual([await statusWith('0.6.0'), await statusWith('')], [1, 0])
   })
 })

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { isOldRelease } from '../../../dist/admin/old-releases.js'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
 import { without } from '../../rig/peers.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
@@ -18,7 +19,7 @@ import { usualValues } from './usual-values.mjs'
 
 const skip = without('kubernetes', 'helm') || needsHosts()
 /** The first chart lacks the most values, so the integration tier renders it beside the newest. */
-const versions = runsAllVariants ? ['0.5.0', '0.6.0', '0.7.0'] : ['0.5.0', '0.7.0']
+const versions = runsAllVariants ? ['0.5.0', '0.6.0', '0.7.0', '0.8.0'] : ['0.5.0', '0.8.0']
 const zoneLabel = 'topology.kubernetes.io/zone'
 
 for (const version of versions)
@@ -47,8 +48,10 @@ for (const version of runsAllVariants ? versions : [])
     const get = async (namespace, ...what) => JSON.parse(await kubectl(['get', ...what, '-n', namespace, '-o', 'json']))
     const list = async (namespace, kinds) => (await get(namespace, kinds, '-l', 'app.kubernetes.io/name=odradek')).items
     const eventually = (what, probe) => until(what, probe, { timeoutMs: 90_000, everyMs: 500 })
-    const upgrade = (namespace, flag, values) =>
-      withSecretsJob(controlPlane, namespace, helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, flag], values))
+    const upgrade = (namespace, flag, values, ...flags) =>
+      withSecretsJob(controlPlane, namespace, helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, flag, ...flags], values))
+    const awaitPods = (namespace, count) => eventually(`${count} pods exist`, async () => (await list(namespace, 'pods')).length === count)
+    const needsStop = isOldRelease(version)
 
     /** The identity and content of each object, and the settings that tie a node to its volume and its peers. */
     async function stateOf(namespace, kinds = 'secrets,configmaps,pvc,services,statefulsets') {
@@ -69,10 +72,10 @@ for (const version of runsAllVariants ? versions : [])
       { namespace: 'same', flag: '--values=-', values: securedValues },
       { namespace: 'reused', flag: '--reuse-values' },
     ]) {
-      await t.test(`keeps its CA, passwords, volumes and pods in an upgrade with ${flag}`, async () => {
+      await t.test(`keeps its CA, passwords and volumes in an upgrade with ${flag}`, async () => {
         const install = ['install', 'odradek', oldChart, '-n', namespace, '--create-namespace', '--values=-']
         await withSecretsJob(controlPlane, namespace, helm(install, securedValues))
-        await eventually('all pods exist', async () => (await list(namespace, 'pods')).length === 3)
+        await awaitPods(namespace, 3)
         const [before, pods] = [await stateOf(namespace), await stateOf(namespace, 'pods')]
         for (const name of [
           'Secret/odradek-ca',
@@ -82,6 +85,13 @@ for (const version of runsAllVariants ? versions : [])
         ])
           assert.ok(name in before, name)
 
+        if (needsStop) {
+          await upgrade(namespace, flag, values, '--set=stopped=true')
+          await awaitPods(namespace, 0)
+          await upgrade(namespace, flag, values, '--set=stopped=false')
+          await awaitPods(namespace, 3)
+          return assertKept(namespace, before)
+        }
         await upgrade(namespace, flag, values)
         await eventually(
           'the controller has seen the update',
@@ -93,11 +103,12 @@ for (const version of runsAllVariants ? versions : [])
       })
     }
 
-    await t.test('keeps them in a rollback', async () => {
-      const before = await stateOf('reused', 'secrets,pvc,statefulsets')
-      await withSecretsJob(controlPlane, 'reused', helm(['rollback', 'odradek', '1', '-n', 'reused']))
-      await assertKept('reused', before)
-    })
+    if (!needsStop)
+      await t.test('keeps them in a rollback', async () => {
+        const before = await stateOf('reused', 'secrets,pvc,statefulsets')
+        await withSecretsJob(controlPlane, 'reused', helm(['rollback', 'odradek', '1', '-n', 'reused']))
+        await assertKept('reused', before)
+      })
 
     await t.test("takes the newer values, and a replaced pod finds its node's zone in both ways", async () => {
       const before = await stateOf('same')

@@ -1,6 +1,6 @@
 // @tier integration, full
 // @always upgrades
-// @seconds 20
+// @seconds 45
 // The chart's guard with its own rights on a real API server. The brokers run as processes, and the test reports the pods' status.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -10,6 +10,8 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { test } from 'node:test'
 import { readHealthState } from '../../../dist/admin/health/read-state.js'
+import { oldTargetRefusal } from '../../../dist/admin/old-releases.js'
+import { version } from '../../../dist/base/version.js'
 import { inClusterApi } from '../../../dist/cli/kubernetes/api.js'
 import { Guard } from '../../../dist/cli/kubernetes/guard/guard.js'
 import { minReadyMs } from '../../../dist/cli/kubernetes/guard/plan.js'
@@ -18,10 +20,11 @@ import { AdminClient } from '../../../dist/network/client/admin-client.js'
 import { clientPorts } from '../../../dist/node/system/client-ports.js'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
 import { root, without } from '../../rig/peers.mjs'
-import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { freePorts, spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { render } from './charts.mjs'
+import { releasedChart, render } from './charts.mjs'
 import { execute } from './containers.mjs'
 import { startControlPlane } from './control-plane.mjs'
 import { Pods } from './pods.mjs'
@@ -68,12 +71,30 @@ void test(
   },
 )
 
-void test('the override and an image without the guard leave updates to Kubernetes', { skip: without('helm') }, () => {
-  for (const values of [{ guard: { enabled: false } }, { image: { tag: '0.4.0' } }]) {
-    const objects = render(values)
-    assert.equal(objects.find((it) => it.kind === 'StatefulSet').spec.updateStrategy.type, 'RollingUpdate')
-    assert.ok(!objects.some((it) => ['Deployment', 'Pod'].includes(it.kind)))
-  }
+void test('the override leaves updates to Kubernetes', { skip: without('helm') }, () => {
+  const objects = render({ guard: { enabled: false } })
+  assert.equal(objects.find((it) => it.kind === 'StatefulSet').spec.updateStrategy.type, 'RollingUpdate')
+  assert.ok(!objects.some((it) => ['Deployment', 'Pod'].includes(it.kind)))
+})
+
+void test('the chart refuses the same targets as "deploy", without reading the cluster', { skip: without('helm') }, () => {
+  const refusalOf = (version) => oldTargetRefusal(version).replace('its own command', 'its own chart')
+  for (const tag of ['0.7.0', 'v0.5.0-arm', '0.7'])
+    assert.throws(
+      () => render({ image: { tag }, guard: { enabled: false } }),
+      (error) => error.message.includes(refusalOf(tag.replace('v', ''))),
+    )
+  for (const tag of ['0.8.0', '0.10.0', '10.7.0', 'stable']) render({ image: { tag } })
+})
+
+void test('a stopped cluster has no pods and no setup Job, and keeps its template', { skip: without('helm') }, () => {
+  const [running, stopped] = [false, true].map((it) => render({ topics: [{ name: 'a' }], stopped: it }))
+  const [before, after] = [running, stopped].map((objects) => objects.find((it) => it.kind === 'StatefulSet').spec)
+  assert.deepEqual(after, { ...before, replicas: 0 })
+  assert.deepEqual(
+    [running, stopped].map((objects) => objects.some((it) => it.kind === 'Job')),
+    [true, false],
+  )
 })
 
 void test('the guard on an API server', { skip: without('kubernetes', 'helm') || needsHosts() }, async (t) => {
@@ -130,14 +151,12 @@ void test('the guard on an API server', { skip: without('kubernetes', 'helm') ||
     await assert.rejects(api.delete(`${podsPath}/odradek-0`, { preconditions: { resourceVersion: '1' } }), { status: 409 })
   })
 
-  await t.test("an installed typo passes an upgrade, and the guard's obstacles stop a downgrade", async () => {
+  await t.test('an installed typo passes an upgrade', async () => {
     const typo = (value) => ({ config: { ...config, 'log.retention.hour': value } })
     await upgrade({ ...typo(1), uncheckedSettings: ['log.retention.hour'] })
     await upgrade(typo(1))
     await assert.rejects(upgrade(typo(2)), /Did you mean log.retention.hours/)
-    await api.patch('/api/v1/namespaces/default/configmaps/odradek-guard', { data: { obstacles_0_5: 'Resume payouts.' } })
     await upgrade({ config })
-    await assert.rejects(upgrade({ config, image: { tag: '0.5.0' } }), /Resume payouts.\nThe change of image is refused/)
   })
 
   if (!runsAllVariants) return
@@ -219,3 +238,56 @@ void test('the guard on an API server', { skip: without('kubernetes', 'helm') ||
     assert.equal(await kubectl(['get', 'statefulsets,deployments', '-o', 'name']), '')
   })
 })
+
+void test(
+  'a release of the 0.7.0 chart is not rolled, and upgrades with a stop',
+  { skip: without('kubernetes', 'helm') || needsHosts() || withoutHistory(releases['0.7.0']) },
+  async (t) => {
+    const plane = await startControlPlane(t, { apiServerFlags: { 'authorization-mode': 'RBAC' } })
+    const { kubectl, helm } = plane
+    const upgrade = (chart, values) => helm(['upgrade', '--install', 'odradek', chart, '--values=-'], values)
+    const list = async (kind) => JSON.parse(await kubectl(['get', kind, '-l', 'app.kubernetes.io/name=odradek', '-o', 'json'])).items
+    const uidsOf = async (kind) => (await list(kind)).map((it) => it.metadata.uid)
+    const awaitPods = () => eventually('all pods exist', async () => (await list('pods')).length === 3)
+    await upgrade(releasedChart(releases['0.7.0']), {})
+    await awaitPods()
+    const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+    for (const id of [0, 1, 2]) await kubectl(['patch', 'pod', `odradek-${id}`, '--subresource=status', '-p', JSON.stringify({ status })])
+    // Stands for a node that is slow to stop.
+    const setFinalizers = (finalizers) =>
+      kubectl(['patch', 'pod', 'odradek-1', '--type=merge', '-p', JSON.stringify({ metadata: { finalizers } })])
+    await setFinalizers(['odradek.io/test'])
+    const [pods, volumes, variables] = [await uidsOf('pods'), await uidsOf('pvc'), await guardVariables(t, plane)]
+
+    // The pods have only their tags to show, so the guard gets an address that refuses connections.
+    const [port] = await freePorts(1)
+    const startGuard = async () => {
+      const [{ command }] = JSON.parse(await kubectl(['get', 'deployment', 'odradek-guard', '-o', 'json'])).spec.template.spec.containers
+      const guard = { file: join(temporaryDirectory('guard'), 'ready'), log: '' }
+      const args = [...command.slice(1).map((it) => it.replace('/tmp/ready', guard.file)), '-b', `127.0.0.1:${port}`, '--timeout', '500ms']
+      const child = spawnBound([...odradek, ...args], { env: { ...process.env, ...variables } })
+      t.after(() => child.kill('SIGKILL'))
+      child.stderr.on('data', (bytes) => (guard.log += bytes))
+      return guard
+    }
+
+    await upgrade(chartDirectory, {})
+    const refusing = await startGuard()
+    await eventually('the guard refuses', () => refusing.log.includes('paused'))
+    assert.match(refusing.log, /odradek-0, odradek-1, odradek-2 run a release before 0.8.0.*commit cd42720a9.*stopped=true/)
+    assert.deepEqual(await uidsOf('pods'), pods)
+
+    await upgrade(chartDirectory, { stopped: true })
+    const stopping = await startGuard()
+    await eventually('the guard waits for the last pod', () => stopping.log.includes('Waiting for odradek-1 to stop.'))
+    assert.ok(!existsSync(stopping.file))
+    await setFinalizers(null)
+    await eventually('the guard is ready', () => existsSync(stopping.file))
+    assert.deepEqual(await list('pods'), [])
+
+    await upgrade(chartDirectory, { stopped: false })
+    await awaitPods()
+    for (const { spec } of await list('pods')) assert.equal(spec.containers[0].image, `odradek:${version}`)
+    assert.deepEqual(await uidsOf('pvc'), volumes)
+  },
+)

@@ -83,15 +83,6 @@ describe("the chart's Secrets", { skip: without('helm') || (process.platform !==
     assert.ok(objects.every((it) => it.kind !== 'Secret'))
   })
 
-  test('an old pinned image stays on the nodes, but does not run the Job or overlap CAs', () => {
-    const image = { tag: '0.4.0' }
-    const objects = render({ image, tls: { enabled: true } })
-    const imageOf = (kind) => objects.find((it) => it.kind === kind).spec.template.spec.containers[0].image
-    assert.equal(imageOf('StatefulSet'), 'odradek:0.4.0')
-    assert.notEqual(imageOf('Job'), 'odradek:0.4.0')
-    assert.throws(() => render({ image, tls: { enabled: true, alsoTrust: [2] } }), /require an image newer/)
-  })
-
   test('a second sync writes nothing, and a new name changes only the certificate', async () => {
     const release = await runningRelease()
     assert.deepEqual(await release.sync(), [])

@@ -123,10 +123,8 @@ describe('the chart', { skip: without('helm') }, () => {
     for (const [changes, message] of [
       [{ auth: {}, oidc: {} }, /would let everyone/],
       [{ oidc: { ...oidc, audience: '' } }, /oidc.audience is required/],
-      [{ image: { tag: '0.5.0' } }, /Before a rollback/],
-      [{ image: { tag: '0.6.0' } }, /Before a rollback/],
       [{ config: { 'sasl.enabled.mechanisms': 'OAUTHBEARER' } }, /would rename/],
-      [{ config: { 'sasl.oauthbearer.jwks.endpoint.url': 'https://login.example/keys' } }, /older image/],
+      [{ config: { 'sasl.oauthbearer.jwks.endpoint.url': 'https://login.example/keys' } }, /any user's name/],
       [{ config: { 'allow.everyone.if.no.acl.found': true } }, /would close every topic/],
     ])
       assert.throws(() => render(Object.assign({}, values, changes)), message)

@@ -470,65 +470,32 @@ test('an inspection hashes only the current release, and again only after an edi
   assert.equal(await digest(), (await archive('# 2')).digest)
 })
 
-/** A host with two releases, of which only the newer has a journal. Its replay fails while the file `damaged` exists. */
-async function journalMachine(t, directory = 'data') {
-  const { connect, archive, write, read, path } = machine(t)
-  const older = await archive('')
-  const newer = await archive(`cd "$ROOT"; case $2 in
-    --help) echo replay-journal ;;
-    replay-journal) echo replay >> calls; if [ -e damaged ]; then echo corrupt >&2; exit 1; fi; echo version=1 > ${directory}/meta.properties ;;
-  esac`)
-  write('etc/odradek/server.properties', `log.dirs=${path('unmounted')},${path('data')}\n`)
-  const host = await connect()
-  const switchTo = async (release) => {
-    await host.stage(release)
-    await host.switchTo({ release, files: {} })
+test('a host knows the version of its process, and the one that a revert would restore', linux, async (t) => {
+  const { connect, archive, write, path } = machine(t)
+  const writePackage = (directory, version) => {
+    write(`${directory}/package.json`, JSON.stringify({ name: 'odradek', version }))
+    write(`${directory}/dist/app/odradek.cjs`, '#!/bin/sh\n')
   }
-  const leaveJournal = () => {
-    write(`${directory}/meta.properties`, 'version=J\n')
-    write('calls', '')
+  writePackage('npm', '0.6.0')
+  symlinkSync(path('npm/dist/app/odradek.cjs'), path('bin/npm odradek'))
+  mkdirSync(path('odradek-1/bin'), { recursive: true })
+  writePackage('odradek-1', '0.9.0')
+  symlinkSync('../dist/app/odradek.cjs', path('odradek-1/bin/odradek'))
+  const [host, release] = [await connect(), await archive('')]
+  const versions = async () => {
+    const { runningVersion, previousVersion } = await host.inspect()
+    return [runningVersion, previousVersion]
   }
-  return { host, older, newer, write, path, switchTo, leaveJournal, calls: () => read('calls').match(/^(stop|replay|restart)$/gm) }
-}
-
-test('a rollback replays a journal that the stop left, and can be reverted if that fails', linux, async (t) => {
-  const { host, older, newer, write, path, switchTo, leaveJournal, calls } = await journalMachine(t)
-  await upgrade(host, newer)
-  leaveJournal()
-  write('damaged', '')
-  await switchTo(older)
-  await assert.rejects(host.restart(), { kind: 'failed', message: /replay of its journal failed: corrupt/ })
-  await host.revert()
-  assert.deepEqual([calls(), (await host.inspect()).release.digest], [['stop', 'replay', 'restart'], newer.digest])
-  rmSync(path('damaged'))
-  leaveJournal()
-  await upgrade(host, older)
-  assert.deepEqual([calls(), (await host.inspect()).release.digest], [['stop', 'replay', 'restart'], older.digest])
-})
-
-test("the revert of an upgrade replays a further broker's journal, or keeps the release", linux, async (t) => {
-  const { host, older, newer, write, path, switchTo, leaveJournal, calls } = await journalMachine(t, 'data/node.101')
-  await upgrade(host, older)
-  await switchTo(newer)
   await host.restart()
-  leaveJournal()
-  write('damaged', '')
-  await assert.rejects(host.revert(), /keeps its present release.*node\.101.*corrupt/)
-  assert.deepEqual([calls(), (await host.inspect()).release.digest], [['stop', 'replay', 'restart'], newer.digest])
-  rmSync(path('damaged'))
-  leaveJournal()
-  await host.revert()
-  assert.deepEqual([calls(), (await host.inspect()).release.digest], [['stop', 'replay', 'restart'], older.digest])
-})
-
-test('a rollback replays a journal that starts just before the stop', linux, async (t) => {
-  const { host, older, newer, write, calls } = await journalMachine(t)
-  await upgrade(host, newer)
-  write('data/meta.properties', 'version=1\n')
-  write('bin/systemctl', `#!/bin/sh\n${tools.systemctl.replace('rm pid;', 'rm pid; echo version=J > data/meta.properties;')}\n`)
-  write('calls', '')
-  await upgrade(host, older)
-  assert.deepEqual(calls(), ['stop', 'replay', 'restart'])
+  assert.deepEqual(await versions(), ['0.6.0', null])
+  await host.stage(release)
+  await host.switchTo({ release, files: {} })
+  assert.deepEqual(await versions(), ['0.6.0', '0.6.0'])
+  await host.stop()
+  assert.deepEqual([await versions(), await host.service()], [[null, '0.6.0'], { process: null, isEnabled: true }])
+  await host.restart()
+  await host.confirm()
+  assert.deepEqual(await versions(), ['0.9.0', null])
 })
 
 void test('a host reports the processes of its brokers, and a crash of the service', linux, async (t) => {
@@ -555,13 +522,10 @@ void test('a host reports the processes of its brokers, and a crash of the servi
   }
 })
 
-test("a whole folder gets the install's checks, if the release has them", linux, async (t) => {
+test("a whole folder gets the install's checks", linux, async (t) => {
   const { connect, archive } = machine(t)
   const host = await connect()
-  const check = async (help) => {
-    const release = await archive(`case "$*" in *--help) echo ${help} ;; *'--user kafka --check') echo Not empty. >&2; exit 70 ;; esac`)
-    await host.stage(release)
-    return host.check({ release, files: { ...settings(''), install: installScript } })
-  }
-  assert.deepEqual([await check('--check'), await check('--force')], [['Not empty.'], []])
+  const release = await archive(`case "$*" in *'--user kafka --check') echo Not empty. >&2; exit 70 ;; esac`)
+  await host.stage(release)
+  assert.deepEqual(await host.check({ release, files: { ...settings(''), install: installScript } }), ['Not empty.'])
 })

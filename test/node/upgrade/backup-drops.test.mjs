@@ -1,7 +1,7 @@
 // @tier integration
 // @always upgrades
 // @seconds 2
-// Release 0.7.0 has no list of drops, and shares a series with this build.
+// Release 0.7.0 has no list of drops, and its backups stay in a series.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { load } from '../../rig/build.mjs'
@@ -14,7 +14,7 @@ const { batchOf, createTopic, produceRaw } = await load('sim/cluster-requests.js
 const { deleteRecords, planDeletion } = await load('admin/records/delete-records.js')
 
 async function commandsOf(from) {
-  const modules = ['create', 'list', 'verify', 'restore-plan', 'prune'].map((name) => from(`admin/backup/${name}.js`))
+  const modules = ['create', 'list', 'restore-plan', 'prune'].map((name) => from(`admin/backup/${name}.js`))
   return Object.assign({}, ...(await Promise.all(modules)))
 }
 
@@ -28,7 +28,7 @@ async function releasedStore(store) {
   return new Proxy(store, { get: (target, name) => (name === 'get' ? get : target[name]) })
 }
 
-void test('0.7.0 reads backups with drops, and this build finds the drops of 0.7.0', { skip: withoutHistory(commit) }, async () => {
+void test('this build finds the drops in backups of 0.7.0, and keeps their holders', { skip: withoutHistory(commit) }, async () => {
   const [old, own] = [await commandsOf((path) => loadReleased(commit, path)), await commandsOf(load)]
   const world = new ClusterWorld(1, 1, { 'log.retention.ms': '-1', 'offsets.topic.replication.factor': '1' })
   await world.startAll()
@@ -58,15 +58,7 @@ void test('0.7.0 reads backups with drops, and this build finds the drops of 0.7
   assert.deepEqual(await drops(), expected)
   await assert.rejects(run(own.planBackupRestore(admin, store, { topics: ['b'] })), new RegExp(`--id ${second}`))
 
-  const fourth = await backUp(own)
+  await backUp(own)
   const { removed } = await run(own.pruneBackups(store, admin, await run(own.planPrune(store, admin, { keepDaily: 1 }))))
   assert.deepEqual([removed, await drops()], [[third], expected])
-
-  const { backups } = await run(old.verifyBackups(oldStore, admin))
-  assert.deepEqual(
-    backups.filter((it) => it.isIntact).map((it) => it.id),
-    [first, second, fourth],
-  )
-  const plan = await run(old.planBackupRestore(admin, oldStore, { topics: ['a'], renames: new Map([['a', 'copy']]) }))
-  assert.equal(plan.backupId, fourth)
 })

@@ -1,41 +1,51 @@
 // @tier integration
 // @always upgrades
-// @seconds 2
-// A new key or feature level fails these tests until `releasedSupport` says that the released builds lack it.
+// @seconds 20
+// The evidence on which `deploy` and the guard decide a change of release: what an archive states, and what running nodes report.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { ownSupport, releasedSupport, supportPath } from '../../../dist/admin/release-support.js'
-import { load } from '../../rig/build.mjs'
+import { ownSupport, supportPath } from '../../../dist/admin/release-support.js'
+import { readReportedReleases } from '../../../dist/admin/releases.js'
+import { plaintext } from '../../../dist/config/plaintext.js'
+import { AdminClient } from '../../../dist/network/client/admin-client.js'
+import { clientPorts } from '../../../dist/node/system/client-ports.js'
+import { startCluster } from '../../rig/cluster.mjs'
+import { without } from '../../rig/peers.mjs'
 import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
+
+const skip = withoutHistory(releases['0.1.0'])
 
 test('the build states what it supports', () => {
   assert.deepEqual(JSON.parse(readFileSync(new URL(`../../../${supportPath}`, import.meta.url), 'utf8')), ownSupport)
 })
 
-for (const [version, stated] of Object.entries(releasedSupport))
-  test(`the table has the keys and feature levels of ${version}`, { skip: withoutHistory(releases[version]) }, async () => {
-    const load = (path) => loadReleased(releases[version], `${path}.js`)
-    const { brokerConfigs, dynamicOnlyBrokerConfigs } = await load('config/broker-configs')
-    const { topicConfigs, groupConfigs } = await load('config/topic-configs')
-    const { supportedFeatures, queueControlFeature } = await load('metadata/supported-features')
-    const keys = [brokerConfigs, dynamicOnlyBrokerConfigs, topicConfigs, groupConfigs].flatMap((it) => [...it.keys()])
-    assert.deepEqual(new Set(stated.keys), new Set(keys))
-    assert.deepEqual([stated.features, stated.queueControl], [supportedFeatures, queueControlFeature?.maxSupportedVersion ?? 0])
-  })
-
-// The chart's guard runs the target's image, and calls this function. Releases from 0.7.0 on therefore need no entry in the table.
-test('0.7.0 itself finds a later key that the cluster uses', { skip: withoutHistory(releases['0.7.0']) }, async () => {
-  const old = await loadReleased(releases['0.7.0'], 'admin/release-support.js')
-  const { ClusterWorld } = await load('sim/cluster-world.js')
-  const { alterConfigs } = await load('network/client/configs.js')
-  const world = new ClusterWorld(1, 1, { 'odradek.durability.default': 'fsync' })
-  await world.startAll()
-  const admin = world.admin()
-  const obstacles = () => world.run(old.releaseObstacles(admin, old.ownSupport))
-  assert.deepEqual(await obstacles(), [])
-  const name = 'odradek.transaction.abort.forgotten.enable'
-  await world.run(alterConfigs(admin, [{ type: 'broker', name: '', changes: [{ name, operation: 'set', value: 'false' }] }]))
-  await world.clock.advance(500)
-  assert.match((await obstacles()).join(), new RegExp(`^The target release lacks ${name}`))
+test('the statement has every field and key of 0.8.0, so neither release finds an obstacle to the upgrade', { skip }, async () => {
+  const old = (await loadReleased(releases['0.8.0'], 'admin/release-support.js')).ownSupport
+  const lacking = (names, own) => names.filter((it) => !own.includes(it))
+  assert.deepEqual(lacking(Object.keys(old), Object.keys(ownSupport)), [])
+  assert.deepEqual(lacking(old.keys, ownSupport.keys), [])
+  assert.ok(ownSupport.queueControl >= old.queueControl)
 })
+
+/** Kafka lists an unknown key of its file. */
+const properties = { 'odradek.log.scrub.interval.ms': 86_400_000 }
+
+for (const [kind, expected, needs = skip] of [
+  ['0.1.0', 'old'],
+  ['0.4.0', 'old'],
+  ['0.7.0', 'old'],
+  ['0.8.0', 'supported'],
+  ['odradek', 'supported', false],
+  ['kafka', 'kafka', without('java')],
+])
+  test(`a broker of ${kind} counts as ${expected}`, { skip: needs }, async (t) => {
+    const cluster = await startCluster({ kinds: [kind], security: 'plaintext', properties: kind === 'kafka' ? properties : {} })
+    const bootstrap = [{ host: '127.0.0.1', port: cluster.node(1).port }]
+    const client = new AdminClient(clientPorts(), { bootstrap, security: plaintext, timeoutMs: 30_000 })
+    t.after(() => {
+      client.close()
+      return cluster.stop()
+    })
+    assert.deepEqual(await readReportedReleases(client), new Map([[1, expected]]))
+  })

@@ -6,6 +6,10 @@
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) -}}
 {{- fail (printf "The name %s must be a DNS label of at most 48 characters. Set fullnameOverride." $name) -}}
 {{- end -}}
+{{- /* The rule and the words of src/admin/old-releases.ts. The guard cannot check this, because it runs the target's image. */ -}}
+{{- with .Values.image.tag | default "" | toString | trimPrefix "v" | regexFind `^0\.[0-7](\D.*)?$` -}}
+{{- fail (printf "Odradek %s is too old: this release installs only 0.8.0 or newer. To go back further, return to 0.8.0 (commit cd42720a9), and use its own chart. To upgrade, change image.tag." .) -}}
+{{- end -}}
 {{- if lt $replicas (int .Values.controllers) -}}
 {{- fail "replicas must be at least controllers. To install a single node, set controllers=1." -}}
 {{- end -}}
@@ -55,9 +59,6 @@
 {{- fail "A rolling update cannot change tls.enabled. Uninstall the release and install it again; the volumes are kept." -}}
 {{- end -}}
 {{- $status := (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-guard" $name)).data | default dict -}}
-{{- if ne (first .spec.template.spec.containers).image (include "odradek.container" $ | fromYaml).image -}}
-{{- with include "odradek.obstaclesKey" $ | get $status }}{{ fail (printf "\n%s\n%s" . (include "odradek.obstaclesAdvice" $)) }}{{ end -}}
-{{- end -}}
 {{- if and (lt $replicas (int .spec.replicas)) (include "odradek.hasGuard" $) -}}
 {{- if gt (sub (now | unixEpoch) $status.checkedAt) (include "odradek.countMaxAgeSeconds" $ | int64) -}}
 {{- fail (include "odradek.noCountAdvice" $) -}}

@@ -1,7 +1,6 @@
-{{/* Not empty if the guard runs. A pinned image of 0.5 or earlier lacks its command. */}}
+{{/* Not empty if the guard runs. */}}
 {{- define "odradek.hasGuard" -}}
-{{- $isOldImage := include "odradek.isOldImage" . -}}
-{{- if and (ne (toString (.Values.guard).enabled) "false") (not $isOldImage) }}true{{ end -}}
+{{- if ne (toString (.Values.guard).enabled) "false" }}true{{ end -}}
 {{- end -}}
 
 {{/* Pairs a guard with its StatefulSet, so that `helm upgrade --wait` does not take the previous update's readiness for this one's. */}}
@@ -21,14 +20,4 @@ Run '{{ $run }} drain {{ last . }} --replicas' for each broker to remove, and tr
 
 {{- define "odradek.noCountAdvice" -}}
 The guard has not counted the replicas in the last {{ include "odradek.countMaxAgeSeconds" . }} s, so the scale-down is refused. Upgrade without it first, and see 'kubectl logs -n {{ .Release.Namespace }} -l app.kubernetes.io/name={{ include "odradek.name" . }}-guard'. To skip this check, set guard.enabled=false.
-{{- end -}}
-
-{{/* The key under which the running guard lists what the cluster uses and the image's release lacks. Empty if the tag names no release. */}}
-{{- define "odradek.obstaclesKey" -}}
-{{- $version := .Values.image.tag | default .Chart.AppVersion | toString | trimPrefix "v" | regexFind `^\d+\.\d+` -}}
-{{- if and $version (ne (toString (.Values.guard).enabled) "false") }}obstacles_{{ replace "." "_" $version }}{{ end -}}
-{{- end -}}
-
-{{- define "odradek.obstaclesAdvice" -}}
-The change of image is refused. Follow the steps above, and try again after a minute. To skip this check, set guard.enabled=false.
 {{- end -}}

@@ -39,11 +39,6 @@ so that a retained volume refuses another quorum: new, empty voters could elect 
 {{- kindIs "string" . | ternary . (toJson .) -}}
 {{- end -}}
 
-{{/* One word of a shell script in a pod's command, where Kubernetes reads $$ as $. */}}
-{{- define "odradek.shellWord" -}}
-{{- . | replace "'" "'\\''" | replace "$" "$$" | squote -}}
-{{- end -}}
-
 {{/* The fields that the nodes' pods and the setup pod share. */}}
 {{- define "odradek.pod" -}}
 automountServiceAccountToken: false
@@ -69,12 +64,6 @@ affinity:
 {{ dict $field $value | toYaml }}
 {{- end }}
 {{- end }}
-{{- end -}}
-
-{{/* Not empty for a pinned image of 0.5 or earlier, which lacks the `odradek kubernetes` commands. */}}
-{{- define "odradek.isOldImage" -}}
-{{- $tag := toString .Values.image.tag -}}
-{{- if regexMatch "^v?0\\.[0-5]\\.[0-9]+($|[-@])" $tag }}true{{ end -}}
 {{- end -}}
 
 {{- define "odradek.container" -}}

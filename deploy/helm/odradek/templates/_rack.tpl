@@ -3,7 +3,6 @@
 {{- $isOn := and (ne (toString (.Values.rack).enabled) "false") (not (hasKey (.Values.config | default dict) "broker.rack")) -}}
 {{- range .Values.extraEnv }}{{ if eq .name "KAFKA_BROKER_RACK" }}{{ $isOn = false }}{{ end }}{{ end -}}
 {{- if and $isOn (.Values.rack).readNodes -}}
-{{- if include "odradek.isOldImage" . }}{{ fail "rack.readNodes requires an image newer than 0.5. Change image.tag." }}{{ end -}}
 node
 {{- else if $isOn -}}
 {{- if not (has (include "odradek.rackLabel" .) (list "topology.kubernetes.io/zone" "topology.kubernetes.io/region")) -}}

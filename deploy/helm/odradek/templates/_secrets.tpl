@@ -71,14 +71,6 @@ Its path stays the same, because old and new pods share commands.properties. The
 {{- end -}}
 
 {{- define "odradek.secretsPod" -}}
-{{- $values := deepCopy .Values -}}
-{{- if include "odradek.isOldImage" . -}}
-{{- if or .Values.tls.alsoTrust .Values.external.tlsSecret -}}
-{{- fail "tls.alsoTrust and external.tlsSecret require an image newer than 0.5. Change image.tag." -}}
-{{- end -}}
-{{- /* The pinned image lacks the command, so the Job takes the chart's version. */ -}}
-{{- $_ := set $values.image "tag" "" -}}
-{{- end -}}
 {{- $name := printf "%s-secrets" (include "odradek.name" .) -}}
 metadata:
   {{- include "odradek.hookPodMetadata" (list . dict $name) | nindent 2 }}
@@ -88,7 +80,7 @@ spec:
   {{- omit (include "odradek.pod" . | fromYaml) "serviceAccountName" "automountServiceAccountToken" | toYaml | nindent 2 }}
   containers:
     - name: secrets
-      {{- include "odradek.container" (dict "Values" $values "Chart" .Chart) | nindent 6 }}
+      {{- include "odradek.container" . | nindent 6 }}
       command: [odradek, kubernetes, secrets, {{ include "odradek.wantedSecrets" . | quote }}]
       terminationMessagePolicy: FallbackToLogsOnError
       resources:

@@ -1,14 +1,8 @@
-{{/*
-The data of the Job's ConfigMap. Empty if the image may lack `odradek kubernetes apply`: users build and tag their own images, so a
-pinned tag gets the script unless resourcesFile or oidc is set.
-*/}}
+{{/* The data of the Job's ConfigMap. */}}
 {{- define "odradek.setupFiles" -}}
-{{- $tag := .Values.image.tag | default "" | toString }}{{ $file := .Values.resourcesFile | default "" -}}
-{{- $isOld := regexMatch `^v?0\.[0-6]\.\d+` $tag -}}
-{{- if and $file $isOld }}{{ fail "resourcesFile requires an image newer than 0.6. Change image.tag." }}{{ end -}}
+{{- $file := .Values.resourcesFile | default "" -}}
 {{- if contains "\x00" $file }}{{ fail "resourcesFile must be UTF-8. Save the file in that encoding." }}{{ end -}}
 {{- if regexMatch `^\S+\.(ya?ml|json)$` $file }}{{ fail (printf "resourcesFile takes the file's text. Use --set-file resourcesFile=%s." $file) }}{{ end -}}
-{{- if or $file (.Values.oidc).enabled (not $tag) -}}
 {{- $topics := list }}{{ $users := list -}}
 {{- range .Values.topics -}}
 {{- $config := list -}}
@@ -25,54 +19,14 @@ values.json: {{ toJson $values | quote }}
 resources.yaml: {{ quote . }}
 {{- end }}
 {{- end -}}
-{{- end -}}
 
 {{/* The name follows the content, so changed files start a new Job, and an earlier Job never reads them. */}}
 {{- define "odradek.setupFilesName" -}}
-{{- with include "odradek.setupFiles" . }}{{ include "odradek.name" $ }}-resources-{{ sha256sum . | trunc 8 }}{{ end -}}
+{{- include "odradek.name" . }}-resources-{{ include "odradek.setupFiles" . | sha256sum | trunc 8 -}}
 {{- end -}}
 
 {{- define "odradek.defaultReplicationFactor" -}}
 {{- get (mergeOverwrite (include "odradek.defaultSettings" . | fromYaml) (.Values.config | default dict)) "default.replication.factor" | int | max 1 -}}
-{{- end -}}
-
-{{/* For a pinned image, which may be 0.6 or earlier. Every command is safe to repeat, and none deletes a topic, user or ACL. */}}
-{{- define "odradek.setupScript" -}}
-{{- $pods := include "odradek.replicas" . -}}
-{{- $default := include "odradek.defaultReplicationFactor" . -}}
-{{- $brokers := 1 -}}
-{{- range .Values.topics }}{{ $brokers = .replicationFactor | default $default | int | max $brokers }}{{ end -}}
-{{- $isOldImage := include "odradek.isOldImage" . -}}
-{{- if $isOldImage -}}
-odradek health --wait 10m
-{{- else -}}
-odradek kubernetes wait --pods {{ $pods }} --brokers {{ $brokers }} --wait 10m --{{ range .Values.topics }} {{ .name }}{{ end }}
-{{- end }}
-{{- range .Values.topics }}
-{{- $config := "" }}
-{{- range $key, $value := .config }}
-{{- $config = printf "%s --config %s" $config (printf "%s=%s" $key (include "odradek.text" $value) | include "odradek.shellWord") }}
-{{- end }}
-{{- if $config }}
-odradek topic alter --if-exists{{ $config }} -- {{ .name }}
-{{- end }}
-odradek {{ if $isOldImage }}topic create --if-not-exists{{ else }}kubernetes create-topic --pods {{ $pods }}{{ end }}
-  {{- with .partitions }} --partitions {{ int . }}{{ end }}
-  {{- with .replicationFactor }} --replication-factor {{ int . }}{{ end }}{{ $config }} -- {{ .name }}
-{{- end }}
-{{- range $index, $user := .Values.users }}
-odradek user create {{ .name }} --password-file /etc/kafka/users/{{ $index }}
-{{- range .acls }}
-odradek acl create --allow-principal User:{{ $user.name }}
-  {{- with .role }} --{{ . }}{{ end }}
-  {{- range .operations }} --operation {{ . }}{{ end }}
-  {{- range .topics }} --topic={{ include "odradek.shellWord" . }}{{ end }}
-  {{- range .groups }} --group={{ include "odradek.shellWord" . }}{{ end }}
-  {{- range .transactionalIds }} --transactional-id={{ include "odradek.shellWord" . }}{{ end }}
-  {{- if .cluster }} --cluster{{ end }}
-  {{- if .prefixed }} --resource-pattern-type prefixed{{ end }}
-{{- end }}
-{{- end }}
 {{- end -}}
 
 {{/* Takes a user's name and an ACL. `odradek acl create` would refuse the same, but only in the Job. */}}
@@ -99,7 +53,6 @@ limits: { memory: 256Mi }
 {{- define "odradek.setupPod" -}}
 {{- $name := include "odradek.name" . -}}
 {{- $tls := .Values.tls.enabled -}}
-{{- $files := include "odradek.setupFilesName" . -}}
 metadata:
   {{- /* Another name than the nodes', whose Services and budget must not select this pod. */}}
   {{- $labels := merge (dict "app.kubernetes.io/name" (printf "%s-setup" $name)) (.Values.podLabels | default dict) }}
@@ -111,7 +64,6 @@ spec:
     - name: setup
       {{- include "odradek.container" . | nindent 6 }}
       command:
-        {{- if $files }}
         - odradek
         - kubernetes
         - apply
@@ -125,12 +77,6 @@ spec:
         {{- end }}
         {{- range (.Values.setupJob).allowLoss }}
         - --allow-loss={{ . }}
-        {{- end }}
-        {{- else }}
-        - bash
-        - -ec
-        - |
-          {{- include "odradek.setupScript" . | nindent 10 }}
         {{- end }}
       env:
         {{- $servers := list }}
@@ -150,9 +96,7 @@ spec:
         {{- include "odradek.jobResources" . | nindent 8 }}
       volumeMounts:
         - { name: tmp, mountPath: /tmp }
-        {{- if $files }}
         - { name: resources, mountPath: /etc/kafka/resources, readOnly: true }
-        {{- end }}
         {{- if $tls }}
         - { name: tls, mountPath: /etc/kafka/secrets, readOnly: true }
         {{- end }}
@@ -161,9 +105,7 @@ spec:
         {{- end }}
   volumes:
     - { name: tmp, emptyDir: {} }
-    {{- with $files }}
-    - { name: resources, projected: { sources: [{ configMap: { name: {{ . }} } }] } }
-    {{- end }}
+    - { name: resources, projected: { sources: [{ configMap: { name: {{ include "odradek.setupFilesName" . }} } }] } }
     {{- if $tls }}
     {{- include "odradek.tlsVolume" . | nindent 4 }}
     {{- end }}

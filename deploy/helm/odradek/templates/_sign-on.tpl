@@ -16,19 +16,12 @@ odradek.console.oidc.admin.group: {{ quote $oidc.adminGroup }}
 {{- define "odradek.checkSignOn" -}}
 {{- if not .Values.auth.enabled }}{{ fail "oidc requires auth.enabled=true." }}{{ end -}}
 {{- range list "issuer" "audience" "clientId" "adminGroup" }}{{ $_ := required (printf "oidc.%s is required." .) (get $.Values.oidc .) }}{{ end -}}
-{{- $tag := toString .Values.image.tag -}}
-{{- if regexMatch `^v?0\.[0-6]\.\d+` $tag -}}
-{{- fail "oidc requires an image newer than 0.6. Before a rollback, set oidc.enabled=false." -}}
-{{- end -}}
-{{- if and .Values.oidc.existingSecret (regexMatch `^v?0\.7\.0($|@)` $tag) -}}
-{{- fail "oidc.existingSecret requires an image newer than 0.7.0. Before a rollback, remove it, and make the provider's client public." -}}
-{{- end -}}
 {{- range $key, $value := .Values.config -}}
 {{- $name := trimPrefix "listener.name.client." $key | trimPrefix "oauthbearer." -}}
 {{- if and (eq $name "sasl.enabled.mechanisms") (contains "OAUTHBEARER" (toString $value)) -}}
 {{- fail "config already enables OAUTHBEARER, and oidc would rename its users. Instead, set odradek.console.oidc.client.id and odradek.sasl.oauthbearer.groups.claim in config, and declare the group in resourcesFile." -}}
 {{- else if eq $name "sasl.oauthbearer.jwks.endpoint.url" -}}
-{{- fail (printf "With %s, an older image would let a token take any user's name. Set listener.name.client.odradek.sasl.oauthbearer.discovery.url instead." $key) -}}
+{{- fail (printf "With %s, a token could take any user's name after a return to Kafka. Set listener.name.client.odradek.sasl.oauthbearer.discovery.url instead." $key) -}}
 {{- else if and (eq $key "odradek.console.oidc.client.secret") $.Values.oidc.existingSecret -}}
 {{- fail (printf "%s in config contradicts oidc.existingSecret. Remove one of them." $key) -}}
 {{- else if and (eq $name "allow.everyone.if.no.acl.found") (eq (toString $value | lower) "true") -}}

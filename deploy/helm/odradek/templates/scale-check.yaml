@@ -1,9 +1,8 @@
-{{- $obstacles := include "odradek.obstaclesKey" . }}
-{{- if or (include "odradek.hasGuard" .) (eq $obstacles "obstacles_0_5") }}
+{{- if include "odradek.hasGuard" . }}
 {{- $name := include "odradek.name" . }}
 {{- $replicas := include "odradek.replicas" . }}
 {{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
-# Checks a scale-down or a downgrade where the chart cannot read the cluster.
+# Checks a scale-down where the chart cannot read the cluster.
 # Argo CD runs it before each sync, also the first, so it needs no other object.
 apiVersion: v1
 kind: Pod
@@ -24,12 +23,6 @@ spec:
         - bash
         - -c
         - |
-          {{- with $obstacles }}
-          if [[ ${{ . }} ]]; then
-            printf '%s\n' "${{ . }}" "{{ include "odradek.obstaclesAdvice" $ }}"
-            exit 1
-          fi
-          {{- end }}
           if (({{ $replicas }} >= replicas && {{ $replicas }} >= appliedReplicas)); then exit 0; fi
           if ((EPOCHSECONDS - checkedAt > {{ include "odradek.countMaxAgeSeconds" . }})); then
             echo "{{ include "odradek.noCountAdvice" . }}"
@@ -43,7 +36,7 @@ spec:
       resources:
         {{- include "odradek.jobResources" . | nindent 8 }}
 {{- end }}
-{{- if and (include "odradek.hasGuard" .) (.Values.guard).admissionPolicy }}
+{{- if (.Values.guard).admissionPolicy }}
 {{- $policy := printf "%s.%s.scale" $name .Release.Namespace }}
 ---
 # Makes the API server refuse the scale-down, so it also covers kubectl.

@@ -1,15 +1,13 @@
-{{- if and (or .Values.topics .Values.users .Values.resourcesFile (.Values.oidc).enabled) (ne (toString (.Values.setupJob).enabled) "false") }}
+{{- if and (or .Values.topics .Values.users .Values.resourcesFile (.Values.oidc).enabled) (ne (toString (.Values.setupJob).enabled) "false") (not .Values.stopped) }}
 {{- range $user := .Values.users }}{{ range .acls }}{{ include "odradek.checkAcl" (list $user.name .) }}{{ end }}{{ end }}
-{{- with include "odradek.setupFiles" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "odradek.setupFilesName" $ }}
   {{- include "odradek.metadata" (list $) | nindent 2 }}
 data:
-  {{- . | nindent 2 }}
+  {{- include "odradek.setupFiles" . | nindent 2 }}
 ---
-{{- end }}
 {{- $pod := include "odradek.setupPod" . }}
 # Not a hook: `helm install --wait` runs hooks after all pods are ready, and a parent chart's pods may need these topics to become ready.
 # A Job cannot be changed, so each revision has its own.

@@ -15,7 +15,7 @@ metadata:
   {{- include "odradek.metadata" (list . $own) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-headless
-  replicas: {{ include "odradek.replicas" . }}
+  replicas: {{ if .Values.stopped }}0{{ else }}{{ include "odradek.replicas" . }}{{ end }}
   minReadySeconds: 10
   # The first pod cannot become ready without a second voter.
   podManagementPolicy: Parallel

@@ -16,6 +16,7 @@ import { type Connect, type Host, HostError, type Session } from '../hosts/host.
 import { Journal } from './journal.ts'
 import { type AppliedCluster, LiveCluster } from './live-cluster.ts'
 import { confirmLosses } from './losses.ts'
+import { checkOldHosts } from './old-hosts.ts'
 import { sshConnector } from '../hosts/ssh-host.ts'
 import { planSignOn, withSignOnSettings } from './sign-on.ts'
 import { type Survey, survey } from './survey.ts'
@@ -139,8 +140,9 @@ async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): 
   const { context, flags, journal, cluster } = run
   const { writes, deletions } = plan.dynamic
   const checked = await checkPlan(flags, plan, journal.state, cluster)
-  const { grantee, refusals, warnings } = await planSignOn(plan, cluster)
-  const findings = { refusals: [...checked.refusals, ...refusals], warnings: [...checked.warnings, ...warnings] }
+  const old = await checkOldHosts(flags, plan, cluster)
+  const { grantee, warnings } = await planSignOn(plan, cluster)
+  const findings = { refusals: [...old.refusals, ...checked.refusals], warnings: [...old.warnings, ...checked.warnings, ...warnings] }
   printPlan(context, plan, findings, unreachable)
   refuse(context, findings.refusals)
   await confirmLosses(run, plan, 'Nothing was changed.')
@@ -152,7 +154,7 @@ async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): 
     await checkHosts(run, { ...plan, steps })
   } else if (change !== null || plan.steps.length > 0) {
     if (change !== null) await context.confirm(`Change ${change}?`)
-    await execute(run, plan)
+    await execute(run, plan, old.stopped)
     const problem = grantee === null ? null : await cluster.grantAdmin(grantee)
     if (problem !== null) throw new CommandError(`Cannot create the ACLs of group ${grantee}: ${problem}. Run the command again.`)
   }

@@ -6,13 +6,16 @@ import assert from 'node:assert/strict'
 import { copyFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { ownSupport } from '../../../admin/release-support.ts'
 import { Prng } from '../../../base/prng.ts'
 import { runsAllVariants } from '../../../sim/variants.ts'
 import { readDescriptionIn, writeDescription } from '../cluster-directory.ts'
 import type { ApplyFlags } from './flags.ts'
 import { archive, faultKey, World } from './model-fixture.test.ts'
 
-const [first, second] = [archive('1.0.0'), archive('1.1.0')]
+const laterKey = 'odradek.background.time.percent'
+const first = archive('1.0.0', { ...ownSupport, keys: ownSupport.keys.filter((it) => it !== laterKey) })
+const second = archive('1.1.0')
 const [key, hours] = ['num.partitions', 'log.retention.hours']
 const seeds = Number(process.env['ODRADEK_APPLY_SEEDS'] ?? (runsAllVariants ? 10 : 4))
 
@@ -243,8 +246,8 @@ test('every difference is validated before the first change', async () => {
   const world = await installed(new World(), { archive: second })
   await isRefused(world, { set: ['message.max.bytes=666'] }, /controller refuses 666/)
   await isRefused(world, { set: [`${faultKey}=rejected`], dryRun: true }, /h3: bad value/)
-  await isRefused(world, { archive: first, set: ['odradek.queue.timers.enable=false'] }, /lacks odradek.queue.timers.enable/)
-  world.releaseObstacles = ['It ignores the pause of payouts.']
+  await isRefused(world, { archive: first, set: [`${laterKey}=50`] }, new RegExp(`lacks ${laterKey}`))
+  world.releaseObstacles = ['It lacks a setting of payouts.']
   await isRefused(world, { archive: first }, /payouts/)
   world.releaseObstacles = 'a partition is offline'
   await isRefused(world, { archive: first }, /Cannot check.*offline/)

@@ -180,10 +180,8 @@ async function checkRelease({ flags, cluster, journal, steps, view, refusals, wa
   const names = new Set(steps.flatMap((it) => [...settingsOf(it.config).keys()]))
   for (const name of [...names].filter((it) => lacking.includes(listenerOverride(it)?.name ?? it)))
     obstacles.push(`The target release lacks ${name}. Remove that setting.`)
-  if (typeof found !== 'string') {
-    obstacles.push(...found.refusals)
-    warnings.push(...found.warnings)
-  } else if (lacking.length > 0 && steps.some(({ release, state }) => release && state.release && !isNewer(release, state.release))) {
+  if (typeof found !== 'string') obstacles.push(...found)
+  else if (lacking.length > 0 && steps.some(({ release, state }) => release && state.release && !isNewer(release, state.release))) {
     // --all-at-once is the way to repair a cluster that is down.
     const findings = flags.allAtOnce === true ? warnings : obstacles
     findings.push(

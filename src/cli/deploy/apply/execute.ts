@@ -34,7 +34,8 @@ export function refuse(context: Context, reasons: readonly string[]): void {
   if (reasons.length > 0) throw new CommandError('Nothing was changed.')
 }
 
-export async function execute(run: Run, plan: Survey): Promise<void> {
+/** The nodes of `stopped` stop before any node starts. */
+export async function execute(run: Run, plan: Survey, stopped: readonly SurveyedStep[]): Promise<void> {
   const { context, flags, journal, cluster } = run
   const { goal, steps, others } = plan
   const { nodes } = goal.stored.description
@@ -60,6 +61,8 @@ export async function execute(run: Run, plan: Survey): Promise<void> {
     for (const host of plan.retired) await host.disable()
     // Release 0.5.0 records no base, so a later commit would look like an edit on the host.
     for (const [host, base] of bases) await host.writeFiles({ [appliedName]: base })
+    if (stopped.length > 0) context.note(`Stopping ${stopped.map((it) => it.node.host).join(', ')}.`)
+    await Promise.all(stopped.map((it) => it.host.stop()))
     for (const [step, files] of checked) await writeFiles(context, goal, step, files)
     // The first voters wait for all others.
     const awaited = steps.filter((it) => steps.length === nodes.length || it.action !== 'install' || !it.node.isInitialVoter)
@@ -162,9 +165,7 @@ async function writeFiles(context: Context, { archive }: Goal, step: SurveyedSte
   context.signal.throwIfAborted()
   if (action === 'install') {
     context.note(`${node.host}: installing node ${node.id}.`)
-    await host.install(checked, archive)
-    // Release 0.5.0 records no base, so a later change of the folder would look like an edit on the host.
-    return host.writeFiles({ [appliedName]: step.config })
+    return host.install(checked, archive)
   }
   const keepsRunning = action === 'update' || action === 'await'
   if (keepsRunning) await checkUnedited(step)

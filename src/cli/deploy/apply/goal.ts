@@ -27,7 +27,7 @@ import { ownArchive } from '../program-files.ts'
 import type { ApplyFlags } from './flags.ts'
 import { type Archive, HostError, type Release, type Session } from '../hosts/host.ts'
 import type { Journal, JournalState } from './journal.ts'
-import { archiveOf, supportOf } from '../hosts/packed-release.ts'
+import { archiveOf, checkTarget, supportOf } from '../hosts/packed-release.ts'
 import { holds, isNewer } from './plan.ts'
 
 export interface Goal {
@@ -54,7 +54,7 @@ export async function checkInput(flags: ApplyFlags, description: ClusterDescript
   // These two work from the hosts' journal, also if the directory has an invalid setting.
   if (flags.rollback === true || flags.history === true) return
   const unknownNames = [...requestedValues(flags).keys()].filter((it) => !ownSupport.keys.includes(it))
-  const given = flags.archive === undefined ? null : await readArchive(flags.archive)
+  const given = flags.archive === undefined ? null : await readTarget(flags.archive)
   if (lacksFolders(flags.cluster, description)) return
   const stored = readIntent(flags.cluster, null, flags)
   const { intent } = withFlags(description, stored.intent, flags)
@@ -78,7 +78,7 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   const { description } = stored
   const path = storedArchivePath(flags)
   const storedArchive = await readStoredArchive(flags)
-  const given = flags.archive === undefined ? null : await readArchive(flags.archive)
+  const given = flags.archive === undefined ? null : await readTarget(flags.archive)
   if (given === null && flags.rollback !== true)
     checkReleaseName(stored.intent.release, [storedArchive, journal?.state.intent?.release, ...sessions.map((it) => it.state.release)])
   const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
@@ -94,9 +94,7 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
     if (undo.release === null) throw new CommandError('npm installed the previous release. Pass an archive of that release with --archive.')
     const baseline = baselineOf(description, journal.state, sessions, appliedName)
     if (baseline.intent !== null && undoOf(description, baseline.intent, baseline) !== null)
-      warnings.push(
-        'The hosts have a later change that the history lacks, such as one by release 0.6.0. This undoes the last recorded one.',
-      )
+      warnings.push('The hosts have a later change that the history lacks. This undoes the last recorded one.')
     const unapplied = undoOf(description, before, baseline)
     after = undone(description, before, undo)
     intent = undone(description, undone(description, before, unapplied), undo)
@@ -161,6 +159,12 @@ function withRelease(intent: Intent, release: Release | null): Intent {
 
 function readArchive(path: string): Promise<Archive> {
   return archiveOf(readUserFile(path, 'the release archive'), path)
+}
+
+async function readTarget(path: string): Promise<Archive> {
+  const archive = await readArchive(path)
+  await checkTarget(archive)
+  return archive
 }
 
 function isCheckoutOf({ cluster }: ApplyFlags, { nodes }: ClusterDescription): boolean {

@@ -10,8 +10,10 @@ import type { RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
 import { endMaintenance, startMaintenance } from '../../../admin/maintenance.ts'
 import { findSyncProblem, planLeaderDrain, restoreLeaders } from '../../../admin/nodes.ts'
+import type { ReportedRelease } from '../../../admin/old-releases.ts'
 import { changeConfigs } from '../../../admin/propagation.ts'
-import { releaseObstacles, releaseWarnings, type Support } from '../../../admin/release-support.ts'
+import { releaseObstacles, type Support } from '../../../admin/release-support.ts'
+import { readReportedReleases } from '../../../admin/releases.ts'
 import { adminGroup } from '../../../admin/resources/admin-group.ts'
 import { applyResources } from '../../../admin/resources/apply.ts'
 import { previewSettings, type SettingFinding } from '../../../admin/setting-preview.ts'
@@ -27,7 +29,6 @@ import type { NodeDescription } from '../description.ts'
 import type { SettingChange } from '../merge-settings.ts'
 import { clientListenerProblem } from '../hosts/relay.ts'
 import type { Journal } from './journal.ts'
-import type { Findings } from './plan.ts'
 import type { ClusterView, RollCluster } from './roll.ts'
 
 /** A run must be able to repair a cluster that is down, so a method that returns a string gives the reason for its failure. */
@@ -41,7 +42,10 @@ export interface AppliedCluster extends RollCluster {
   /** The changes must be valid. */
   previewDefaults(changes: readonly SettingChange[]): Promise<readonly SettingFinding[]>
   forecastRoll(minIsr: number): Promise<RollForecast | string>
-  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<Findings | string>
+  /** The obstacles to a change of the release. */
+  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<readonly string[] | string>
+  /** Only of the nodes that respond. */
+  readReleases(): Promise<ReadonlyMap<NodeId, ReportedRelease>>
   /** Null if the cluster does not return them. */
   readAcls(): Promise<readonly AclBinding[] | null>
   grantAdmin(group: string): Promise<string | null>
@@ -189,9 +193,12 @@ export class LiveCluster implements AppliedCluster {
     return previewSettings(this.client, [resourceOf(null, changes)])
   }
 
-  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<Findings | string> {
-    const checks = [releaseObstacles(this.client, target, ignoredKeys), releaseWarnings(this.client, target)] as const
-    return Promise.all(checks).then(([refusals, warnings]) => ({ refusals, warnings }), reasonOf)
+  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<readonly string[] | string> {
+    return releaseObstacles(this.client, target, ignoredKeys).catch(reasonOf)
+  }
+
+  readReleases(): Promise<ReadonlyMap<NodeId, ReportedRelease>> {
+    return readReportedReleases(this.client)
   }
 
   countLoss(id: NodeId | null, changes: readonly SettingChange[], layer: keyof BrokerLayers): Promise<RecordLoss> {

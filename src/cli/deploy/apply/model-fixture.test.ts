@@ -9,7 +9,8 @@ import { after } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { AclBinding } from '../../../admin/acl-bindings.ts'
 import { adminGroup } from '../../../admin/resources/admin-group.ts'
-import { type Support, supportPath } from '../../../admin/release-support.ts'
+import { isOldRelease } from '../../../admin/old-releases.ts'
+import { ownSupport, type Support, supportPath } from '../../../admin/release-support.ts'
 import { lossOf } from '../../../admin/loss/record-loss.ts'
 import type { ClusterDefaults } from '../../../admin/broker-settings.ts'
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
@@ -19,6 +20,7 @@ import { CommandError } from '../../cluster/context.ts'
 import { openContext } from '../../cluster/run.ts'
 import { configName } from '../host-folder.ts'
 import { init } from '../init.ts'
+import { appliedName } from '../installed-settings.ts'
 import { type SettingChange, settingsOf, withSettings } from '../merge-settings.ts'
 import { applyWith } from './apply.ts'
 import type { ApplyFlags } from './flags.ts'
@@ -36,17 +38,19 @@ const [crashAfterMs, restartAfterMs] = [600, 5_000]
 const runMsMax = 600_000
 const killed = new Error('killed')
 
-export function archive(version: string, support?: Support): string {
+export function archive(version: string, support: Support = ownSupport): string {
   const name = `odradek-${version}`
   mkdirSync(join(root, name, 'bin'), { recursive: true })
   writeFileSync(join(root, name, 'bin/odradek'), version)
-  if (support !== undefined) {
-    mkdirSync(dirname(join(root, name, supportPath)), { recursive: true })
-    writeFileSync(join(root, name, supportPath), JSON.stringify(support))
-  }
+  writeFileSync(join(root, name, 'package.json'), JSON.stringify({ version }))
+  mkdirSync(dirname(join(root, name, supportPath)), { recursive: true })
+  writeFileSync(join(root, name, supportPath), JSON.stringify(support))
   execFileSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd: root })
   return join(root, `${name}.tar.gz`)
 }
+
+const versionOf = (release?: Release | null): string | null => release?.name.replace('odradek-', '') ?? null
+const isOld = (release?: Release | null): boolean => isOldRelease(versionOf(release) ?? '')
 
 function applyChanges(values: Map<string, string>, changes: readonly SettingChange[]): void {
   for (const { name, after } of changes)
@@ -110,6 +114,7 @@ export class World {
   readonly changeableKeys = new Set(clusterWideSettings.map((it) => it.name))
   returnsDefaults = true
   returnsPreview = true
+  returnsReleases = true
   acls: AclBinding[] = []
   overrides: ClusterDefaults['overrides'] = []
   onEvent: (event: string) => void = () => {}
@@ -242,6 +247,7 @@ export class World {
     const write = (files: HostFiles): void => void (it.files = { ...it.files, ...files })
     const restart = (): ServiceState => {
       assert.ok(this.acceptsDowntime || !this.isUp(it) || this.hasMajority(it), `unsafe stop of node ${id} after ${this.events.join()}`)
+      assert.ok(!this.machines.some((other) => other !== it && isOld(other.started?.release)), `node ${id} starts beside an old release`)
       return this.start(it, this.service(it).process !== null)
     }
     const fixed = { hasSystemd: true, hasUnit: true, startCommand: it.startCommand }
@@ -255,6 +261,8 @@ export class World {
           files: it.files,
           journal: it.journal,
           release: it.release,
+          runningVersion: versionOf(it.started?.release),
+          previousVersion: versionOf(it.undo?.release),
           unconfirmed: unconfirmed(),
           hasCrashed: it.hasCrashed || (it.has('crash') && this.now >= (it.started?.at ?? 0) + crashAfterMs),
           mayBeRecovering: it.started?.followsStop !== true,
@@ -276,6 +284,7 @@ export class World {
       install: (folder, release) =>
         this.change(`install ${id}`, () => {
           write(Object.fromEntries(Object.entries(folder).map(([file, content]) => [file, content.toString()])))
+          write({ [appliedName]: it.config })
           it.release = release
           restart()
         }),
@@ -294,6 +303,7 @@ export class World {
           write(files)
         }),
       restart: () => this.change(`restart ${id}`, restart),
+      stop: () => this.change(`stop ${id}`, () => void (it.started = null)),
       confirm: () =>
         this.change(`confirm ${id}`, () => {
           assert.ok(this.isUp(it) && it.started?.release?.digest === it.release?.digest, `node ${id} is confirmed too early`)
@@ -372,10 +382,11 @@ export class World {
         if (!this.returnsPreview) return Promise.resolve([{ ...stop, kind: 'unknown', message: 'Cannot check the writes.' }])
         return Promise.resolve(this.machines.filter((it) => this.isUp(it)).length < minIsr ? [stop] : [])
       },
-      checkRelease: () =>
-        Promise.resolve(
-          typeof this.releaseObstacles === 'string' ? this.releaseObstacles : { refusals: this.releaseObstacles, warnings: [] },
-        ),
+      checkRelease: () => Promise.resolve(this.releaseObstacles),
+      readReleases: () => {
+        const up = this.machines.filter((it) => this.returnsReleases && this.isUp(it))
+        return Promise.resolve(new Map(up.map((it) => [this.machines.indexOf(it) + 1, isOld(it.started?.release) ? 'old' : 'supported'])))
+      },
       countLoss: (id, changes, layer) => {
         const brokers = id === null ? this.machines : [this.node(id)]
         const isShorter = brokers.some((it) => this.retentionHours(it, changes, layer) < this.retentionHours(it))

@@ -12,18 +12,19 @@
 //   pending  -> starting  It is down, or it is next and safe to stop. Nodes that are down start together, as they may need each other.
 //   starting -> done      It is in sync.
 //   starting -> reverted  Its process has exited, or the time limit has passed and it is safe to stop.
-//   starting -> failed    As before, but there is nothing to revert, or a stop would do harm.
+//   starting -> failed    As before, but there is nothing to revert, a stop would do harm, or its previous release is before 0.8.0.
 //   done     -> failed    One of its processes has exited. It keeps the change.
 //   reverted -> reverted  It fails again, and its file has edits that it may never have run with. Those are undone.
 //   reverted -> failed    It is in sync again, has exited, or the time limit has passed.
 import type { StopObstacle } from '../../../admin/health/evaluate.ts'
+import { isOldRelease } from '../../../admin/old-releases.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import { brokerCountOf, isPerDirectory, serverBrokersKey } from '../../../config/server-brokers.ts'
 import type { NodeDescription } from '../description.ts'
 import { configName } from '../host-folder.ts'
 import { settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
-import { type Host, HostError, type ServiceState } from '../hosts/host.ts'
+import { type Host, HostError, type HostState, type ServiceState } from '../hosts/host.ts'
 import type { Journal } from './journal.ts'
 import { type HostPlan, keysKeptInRevert } from './plan.ts'
 
@@ -117,6 +118,10 @@ function processIds(process: ServiceState['process']): string[] {
 /** systemd and the supervisor start a crashed process again, so a crash shows as another id. A slow start keeps its processes. */
 function hasExited(before: readonly string[], process: ServiceState['process']): boolean {
   return before.length === 0 || before.some((it) => !processIds(process).includes(it))
+}
+
+function wouldRestoreOldRelease({ unconfirmed, release, previousVersion }: HostState): boolean {
+  return previousVersion !== null && isOldRelease(previousVersion) && unconfirmed?.release?.digest !== release?.digest
 }
 
 export class Roll {
@@ -310,7 +315,15 @@ export class Roll {
     this.watched.delete(step)
     const event = `${node.host}: node ${node.id} ${problem === null ? 'exited after its start' : `is not in sync at the time limit: ${problem}`}.`
     await this.report(step, event)
-    const { unconfirmed, release, files, process, mayBeRecovering } = await host.inspect()
+    const state = await host.inspect()
+    if (wouldRestoreOldRelease(state))
+      return this.fail(`${event} It keeps the new release, because its previous one cannot share a cluster with that.`)
+    return this.maybeRevert(step, watch, state, event, problem === null)
+  }
+
+  private async maybeRevert(step: Step, watch: Watch, state: HostState, event: string, hasProcessExited: boolean): Promise<void> {
+    const { host, node } = step
+    const { unconfirmed, release, files, process, mayBeRecovering } = state
     const text = files[configName] ?? ''
     // The user has not agreed to undo a value that was edited during this run.
     const fallback = step.fallback.filter(({ name, before }) => (settingsOf(text).get(name) ?? null) === before)
@@ -319,7 +332,7 @@ export class Roll {
     const isSame = unconfirmed === null || (unconfirmed.release?.digest === release?.digest && unconfirmed.settings === text)
     const canRevert = !isSame || edits.length > 0
     // A node that was down may be recovering its logs, and a restart would begin that again.
-    if (problem !== null && (!canRevert || mayBeRecovering || step.action === 'start'))
+    if (!hasProcessExited && (!canRevert || mayBeRecovering || step.action === 'start'))
       return this.fail(`${event} It keeps running. To wait longer, run the command again with a higher --timeout.`)
     if (!canRevert) return this.fail(event)
     const obstacle = process === null ? null : await this.revertObstacle(step)

@@ -8,7 +8,7 @@ import { diffSettings, settingsOf } from '../merge-settings.ts'
 import { isSecret } from '../secrets.ts'
 import { signOnChanges } from '../sign-on.ts'
 import type { ApplyFlags } from './flags.ts'
-import { archive, World } from './model-fixture.test.ts'
+import { World } from './model-fixture.test.ts'
 
 const flags = { oidcIssuer: 'https://login.example/', oidcAudience: 'kafka', oidcClientId: 'console', oidcAdminGroup: 'ops' }
 const mechanisms = 'listener.name.client.sasl.enabled.mechanisms'
@@ -21,7 +21,6 @@ test('sign-on is enabled from a commit, repaired, changed and disabled', async (
   }
   await apply({}, /Changed 3 hosts/)
   const before = world.node(1).config
-  await apply({ ...flags, archive: archive('0.5.0') }, /release has no single sign-on/, 'failed')
   for (const name of ['allow.everyone.if.no.acl.found=true', 'sasl.oauthbearer.jwks.endpoint.url=https://login.example/keys'])
     await apply({ ...flags, save: true, set: [name] }, /found would stop working|after a rollback/, 'failed')
   world.acls = adminGroup('old').acls.flatMap((it): typeof world.acls => [

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import { releasedSupport, supportPath } from '../../../admin/release-support.ts'
+import { supportPath } from '../../../admin/release-support.ts'
 import { skipOutsideLinux } from '../../../node/system/platform-fixture.test.ts'
 import { releaseIn } from './archive.ts'
 import { archiveOf, supportOf } from './packed-release.ts'
@@ -62,9 +62,11 @@ test('the files of an archive tell what it supports, whatever its name', skipOut
     writeFileSync(join(cwd, 'r', path), text)
     return supportOf(await archiveOf(pack('.'), 'a'))
   }
-  assert.equal(await supportWith('package.json', '{"version":"9.0.0"}'), releasedSupport['0.5.0'])
-  assert.equal(await supportWith('dist/app/host-program.cjs', ''), releasedSupport['0.6.0'])
+  await assert.rejects(supportWith('package.json', '{"version":"0.6.0"}'), { exitCode: 64, message: /^Odradek 0.6.0 is too old/ })
+  await assert.rejects(supportWith('package.json', '{"version":"0.8.0"}'), /r lacks dist\/app\/support.json/)
   const stated = { features: [{ name: 'f', min: 1, max: 2 }], queueControl: 3, keys: ['k'] }
   assert.deepEqual(await supportWith(supportPath, JSON.stringify({ ...stated, later: true })), stated)
   await assert.rejects(supportWith(supportPath, '{}'), /Cannot read dist\/app\/support.json of r: /)
+  await supportWith(supportPath, JSON.stringify(stated))
+  await assert.rejects(supportWith('package.json', '{"version":"0.7.0"}'), /Odradek 0.7.0 is too old/)
 })

@@ -58,6 +58,10 @@ export interface HostState extends ServiceState {
   readonly files: HostFiles
   /** The release of the next start. Null if there is none, or if npm installed the program. */
   readonly release: Release | null
+  /** The version in the files that the process started from. Null if there is no process, or if that is unknown. */
+  readonly runningVersion: string | null
+  /** The version that `revert` restores. Null without an unconfirmed change, or if that is unknown. */
+  readonly previousVersion: string | null
   /** The process may have logs to recover: the node was down before its start, or no run has started it. */
   readonly mayBeRecovering: boolean
   /** The main process has failed since the boot, or since a run or an operator last started the service. */
@@ -120,6 +124,8 @@ export interface Host extends Relay {
   switchTo(change: Change): Promise<void>
   /** Enables the service, stops the node if it runs, and starts it. Does not wait until the node is ready. */
   restart(): Promise<ServiceState>
+  /** Returns when the node has stopped. It still starts at boot. */
+  stop(): Promise<void>
   /** Ends the unconfirmed change, if any. Deletes staged releases other than the current and the previous one. */
   confirm(): Promise<void>
   /**

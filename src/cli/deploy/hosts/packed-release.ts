@@ -3,7 +3,8 @@ import { posix } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { unpackTar } from 'modern-tar'
 import * as v from 'valibot'
-import { releasedSupport, type Support, supportPath } from '../../../admin/release-support.ts'
+import { isOldRelease, oldTargetRefusal } from '../../../admin/old-releases.ts'
+import { type Support, supportPath } from '../../../admin/release-support.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import { type FileContent, isReleased, releaseNameAmong, releaseOf } from './archive.ts'
@@ -11,8 +12,8 @@ import type { Archive } from './host.ts'
 
 type Files = ReadonlyMap<string, FileContent>
 
-const hostProgramPath = 'dist/app/host-program.cjs'
-/** By an archive's bytes, so that `supportOf` need not decompress it again. */
+const manifestPath = 'package.json'
+/** By an archive's bytes, so that `readJson` need not decompress it again. */
 const supportFiles = new WeakMap<Buffer, Files>()
 
 /** Unpacks nothing: Windows needs a privilege to create the archive's links, and rewrites their targets. @throws StartProblem */
@@ -37,16 +38,27 @@ const supportSchema = v.object({
   keys: v.array(v.string()),
 })
 
-/** @throws StartProblem */
-export async function supportOf({ name, bytes }: Archive): Promise<Support> {
-  const files = supportFiles.get(bytes) ?? supportFilesAmong(await filesIn(bytes))
-  const stated = files.get(supportPath)
-  // An archive can have any name. Release 0.5.0 had the first archive, and 0.6.0 the first program for hosts.
-  if (stated === undefined) return releasedSupport[files.has(hostProgramPath) ? '0.6.0' : '0.5.0']
+const manifestSchema = v.object({ version: v.string() })
+
+/** Refuses a release before 0.8.0. An archive can have any name, so its manifest decides. @throws StartProblem */
+export async function checkTarget(archive: Archive): Promise<void> {
+  const { version } = await readJson(archive, manifestPath, manifestSchema)
+  if (isOldRelease(version)) throw usageProblem(oldTargetRefusal(version))
+}
+
+/** Includes `checkTarget`. @throws StartProblem */
+export async function supportOf(archive: Archive): Promise<Support> {
+  await checkTarget(archive)
+  return readJson(archive, supportPath, supportSchema)
+}
+
+async function readJson<T>({ name, bytes }: Archive, path: string, schema: v.GenericSchema<T>): Promise<T> {
+  const content = (supportFiles.get(bytes) ?? supportFilesAmong(await filesIn(bytes))).get(path)
+  if (content === undefined) throw usageProblem(`${name} lacks ${path}, so it is not a release of Odradek.`)
   try {
-    return v.parse(supportSchema, JSON.parse(Buffer.from(stated).toString()))
+    return v.parse(schema, JSON.parse(Buffer.from(content).toString()))
   } catch (error) {
-    throw usageProblem(`Cannot read ${supportPath} of ${name}: ${messageOf(error)}`)
+    throw usageProblem(`Cannot read ${path} of ${name}: ${messageOf(error)}`)
   }
 }
 
@@ -54,7 +66,7 @@ export async function supportOf({ name, bytes }: Archive): Promise<Support> {
 function supportFilesAmong(files: Files): Files {
   const entries = [...files].map(([path, content]) => [path.slice(path.indexOf('/') + 1), content] as const)
   return new Map(
-    entries.filter(([path]) => path === supportPath || path === hostProgramPath).map(([path, content]) => [path, Buffer.from(content)]),
+    entries.filter(([path]) => path === supportPath || path === manifestPath).map(([path, content]) => [path, Buffer.from(content)]),
   )
 }
 

@@ -132,6 +132,7 @@ function hostOf(name: string, session: Session): Host {
     writeFiles: remote('writeFiles'),
     switchTo: (change) => remote('switchTo')(withoutBytes(change)),
     restart: remote('restart', longStepMsMax),
+    stop: remote('stop', longStepMsMax),
     confirm: remote('confirm'),
     revert: remote('revert', longStepMsMax),
     inventory: remote('inventory'),

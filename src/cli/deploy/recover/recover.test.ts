@@ -110,7 +110,8 @@ class Site {
     const it = this.at(name)
     if (!it.hasSsh) throw new HostError(name, 'unreachable', 'no route.')
     const service = () => ({ process: it.runs ? { id: '1', settings: null, hasCurrentRelease: true } : null, isEnabled: true })
-    const fixed = { release, mayBeRecovering: false, hasSystemd: true, hasUnit: true, startCommand: null, unconfirmed: null }
+    const versions = { runningVersion: null, previousVersion: null }
+    const fixed = { ...versions, release, mayBeRecovering: false, hasSystemd: true, hasUnit: true, startCommand: null, unconfirmed: null }
     return {
       name,
       inspect: async (options) => {
@@ -135,6 +136,7 @@ class Site {
       check: unexpected,
       install: unexpected,
       switchTo: unexpected,
+      stop: unexpected,
       confirm: unexpected,
       enable: unexpected,
       revert: unexpected,

@@ -93,3 +93,19 @@ test('the count of needed pods is written when it changes, and before the chart 
   const count = (minReplicas: string, checkedAt: string) => ({ data: { replicas: '3', minReplicas, checkedAt } })
   assert.deepEqual(writes, [count('3', '5'), count('3', '35'), count('2', '45')])
 })
+
+test('the guard of a stopped cluster is ready only when the last pod is gone', async () => {
+  const set = { metadata: { annotations: { 'odradek.io/render': 'a' } }, spec: { replicas: 0 }, status: {} }
+  const items = [{ metadata: { name: 'shop-1', deletionTimestamp: '2026-01-01' } }]
+  const refuse = (path: string) => assert.fail(path)
+  const get = <T>(path: string) => Promise.resolve((path.includes('/statefulsets/') ? set : { items }) as T)
+  const guard = new Guard(
+    { namespace: 'default', get, create: refuse, patch: refuse, delete: refuse },
+    { mono: () => 0, wall: () => 0 },
+    'shop',
+    'a',
+  )
+  assert.deepEqual(await guard.reconcile(''), { isDone: false, message: 'Waiting for shop-1 to stop.' })
+  items.pop()
+  assert.equal((await guard.reconcile('')).isDone, true)
+})

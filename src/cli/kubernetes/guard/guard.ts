@@ -3,6 +3,7 @@ import type { HealthState } from '../../../admin/health/cluster-state.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis, Timestamp } from '../../../base/units.ts'
 import type { KubernetesApi, ObjectMeta } from '../api.ts'
+import type { PodRelease } from './old-pods.ts'
 import { neededPods, planStep, type PodState } from './plan.ts'
 import type { Container } from './pod-settings.ts'
 import type { Update } from './preflight.ts'
@@ -76,7 +77,8 @@ export class Guard {
     )
     const ready = pods.filter((it) => readyCondition(it)?.status === 'True').length
     const readyPods = ready === 0 ? 'none' : ready < set.spec.replicas ? 'some' : 'all'
-    const obstacles = target === undefined ? [] : await obstaclesOf({ target, outdated, readyPods, isRollback })
+    const releases = pods.map((it) => releaseOf(it, set))
+    const obstacles = target === undefined ? [] : await obstaclesOf({ target, outdated, pods: releases, readyPods, isRollback })
     this.checked = { generation: set.metadata.generation, obstacles }
   }
 
@@ -88,6 +90,7 @@ export class Guard {
     const restored = await this.maybeUndoScaleDown(set, cluster)
     if (restored !== null) return pending(restored)
     if (set.status.observedGeneration !== set.metadata.generation) return pending('Waiting for the StatefulSet controller.')
+    if (set.spec.replicas === 0) return this.stopStatus()
     const { generation = set.metadata.generation, obstacles = [] } = this.checked ?? {}
     if (generation !== set.metadata.generation) return pending('Checking the update.')
     if (obstacles.length > 0) return pending(`The update is paused. ${obstacles.join(' ')} To update a pod anyway, delete it with kubectl.`)
@@ -115,6 +118,12 @@ export class Guard {
     })
     await Promise.all(requests)
     return pending(`Replacing ${step.pods.map((it) => it.name).join(', ')}.`)
+  }
+
+  /** An upgrade with a stop starts its pods again once the guard is ready, so no pod may be left by then. */
+  private async stopStatus(): Promise<GuardStatus> {
+    const names = (await this.listPods()).map((it) => it.metadata.name)
+    return names.length === 0 ? { isDone: true, message: 'All pods have stopped.' } : pending(`Waiting for ${names.join(', ')} to stop.`)
   }
 
   /** kubectl runs none of the chart's checks. Records an accepted size and returns null, or restores the needed pods and says so. */
@@ -176,6 +185,17 @@ const isOutdated = (pod: Pod, set: StatefulSet): boolean => pod.metadata.labels?
 
 function containerOf({ status }: Pod) {
   return status.containerStatuses?.find((it) => it.name === 'odradek')
+}
+
+function releaseOf(pod: Pod, set: StatefulSet): PodRelease {
+  const { name } = pod.metadata
+  return {
+    id: Number(name.slice(name.lastIndexOf('-') + 1)),
+    name,
+    image: pod.spec.containers.find((it) => it.name === 'odradek')?.image ?? '',
+    isRunning: readyCondition(pod)?.status === 'True' || failingPhase(pod) !== 'stopped',
+    isOutdated: isOutdated(pod, set),
+  }
 }
 
 function failingPhase(pod: Pod): PodState['phase'] {

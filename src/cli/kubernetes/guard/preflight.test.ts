@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { changeConfigs } from '../../../admin/propagation.ts'
-import { createQueue } from '../../../admin/queues/create-queue.ts'
-import { setQueuePaused } from '../../../admin/queues/pause-queue.ts'
 import { ownSupport } from '../../../admin/release-support.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { describeConfigs } from '../../../network/client/configs.ts'
@@ -57,7 +55,7 @@ async function start(nodes = 1, settings: Record<string, string> = {}) {
   /** Each call is another guard. */
   const run = async (target: Container, outdated: Container[], readyPods: Update['readyPods'] = 'some') => {
     const preflight = new Preflight(kubernetes.api, 'shop', (line) => notes.push(line))
-    const obstacles = await world.run(preflight.run(admin, { target, outdated, readyPods, isRollback: false }))
+    const obstacles = await world.run(preflight.run(admin, { target, outdated, pods: [], readyPods, isRollback: false }))
     await world.clock.advance(500)
     return obstacles.join()
   }
@@ -179,17 +177,40 @@ test('a new typo, invalid value or contradiction is a problem, but an old one or
   assert.equal(found({ REMOTE_LOG_STORAGE_SYSTEM_ENABLE: 'true', ODRADEK_REMOTE_STORAGE_URL: null }), '')
 })
 
-test('the guard publishes the obstacles to earlier releases, and writes only changes', async () => {
-  const { world, admin, run, status, writes } = await start()
-  await world.run(createQueue(admin, { name: 'payouts', jobDelays: true }))
-  await world.run(setQueuePaused(admin, 'payouts', true))
-  await run(pod(), [])
-  await run(pod(), [])
-  assert.match(status.get('obstacles_0_5') ?? '', /would run the jobs of payouts/)
-  assert.equal(writes.length, 1)
-  await world.run(setQueuePaused(admin, 'payouts', false))
-  await run(pod(), [])
-  assert.doesNotMatch(status.get('obstacles_0_5') ?? '', /would run/)
+/** The guard's message for pods with these tags. A pod with the tag `next` is updated, and `down` ones have no process. */
+async function updateFrom({ world, admin }: Awaited<ReturnType<typeof start>>, tags: readonly string[], down: readonly number[] = []) {
+  const statefulsets = {
+    metadata: { annotations: { 'odradek.io/render': 'a' } },
+    spec: { replicas: tags.length, template: { spec: { containers: [pod()] } } },
+    status: { updateRevision: 'next' },
+  }
+  const items = tags.map((tag, id) => ({
+    metadata: { name: `shop-${id}`, labels: { 'controller-revision-hash': tag } },
+    spec: { containers: [pod({}, `registry:5000/odradek:${tag}`)] },
+    status: down.includes(id) ? {} : { conditions: [{ type: 'Ready', status: 'True' }] },
+  }))
+  const { api, writes } = fakeApi({ statefulsets, pods: { items } })
+  const guard = new Guard(api, world.clock, 'shop', 'a')
+  await world.run(guard.check((update) => new Preflight(api, 'shop', () => {}).run(admin, update)))
+  const { message } = await guard.reconcile('')
+  if (message.includes('paused')) assert.deepEqual(writes, [])
+  return message
+}
+
+test('the guard replaces no pod beside one of an old release, except that pod itself', async () => {
+  const running = await start()
+  const mayContinue = /^Waiting until all pods have been ready/
+  // Only broker 1 responds, and it runs this build whatever its tag says.
+  assert.match(
+    await updateFrom(running, ['0.7.0', '0.7.0', 'v0.6.0@sha256:1']),
+    /paused. shop-0, shop-2 run .*chart of commit cd42720a9.*stopped=true/,
+  )
+  assert.match(await updateFrom(running, ['0.7.0', '0.7.0', '0.7.0'], [2]), /paused. shop-0 runs .*"kubectl delete pod shop-0"/)
+  assert.match(await updateFrom(running, ['0.7.0', 'next', 'next']), mayContinue)
+  assert.match(await updateFrom(running, ['0.8.0', '0.1.0', '0.10.0']), mayContinue)
+  assert.equal(await updateFrom(running, ['0.7.0', '0.8.0', '0.8.0'], [0]), 'Replacing shop-0.')
+  assert.match(await updateFrom(running, ['latest', 'latest', '0.8.0']), /paused. The guard cannot read the release of shop-0\./)
+  assert.equal(await updateFrom(running, ['latest', 'latest', 'latest'], [2]), 'Replacing shop-2.')
 })
 
 test('a change of image waits while the cluster uses a key that the image lacks, and an outage does not block a repair', async (t) => {

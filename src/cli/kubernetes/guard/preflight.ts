@@ -1,20 +1,21 @@
 // The guard's work on the content of an update: its settings and its release. See docs/decisions/0180-update-guard.md.
-import { keysAfter050, obstaclesOf, ownSupport, readUsage, releasedSupport, releaseObstacles } from '../../../admin/release-support.ts'
-import type { Millis } from '../../../base/units.ts'
+import { ownSupport, releaseObstacles } from '../../../admin/release-support.ts'
+import { readReportedReleases } from '../../../admin/releases.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { alterConfigs, type ConfigChange, describeConfigs } from '../../../network/client/configs.ts'
 import type { KubernetesApi } from '../api.ts'
+import { checkOldPods, type PodRelease } from './old-pods.ts'
 import { type Container, newProblems, protectiveSettings } from './pod-settings.ts'
 
-const publishIntervalMs: Millis = 30_000
 const clusterDefaults = { type: 'broker', name: '' } as const
 
 export interface Update {
   readonly target: Container
   /** Includes terminating pods, which may still run on a machine that Kubernetes cannot reach. */
   readonly outdated: readonly Container[]
+  readonly pods: readonly PodRelease[]
   readonly readyPods: 'none' | 'some' | 'all'
   /** A pod has had the target since before the outdated pods' revision, so the target's settings are not new. */
   readonly isRollback: boolean
@@ -28,7 +29,6 @@ export class Preflight {
   private readonly note: (line: string) => void
   /** The last line about each subject. */
   private readonly notes = new Map<string, string>()
-  private nextPublishAt: Millis = -Infinity
 
   constructor(api: KubernetesApi, name: string, note: (line: string) => void) {
     this.api = api
@@ -37,8 +37,9 @@ export class Preflight {
   }
 
   /** Returns the reasons to hold the update. @throws KubernetesError */
-  async run(client: AdminClient, { target, outdated, readyPods, isRollback }: Update): Promise<string[]> {
-    const problems = isRollback ? [] : newProblems(target, outdated)
+  async run(client: AdminClient, update: Update): Promise<string[]> {
+    const { target, outdated, readyPods, isRollback } = update
+    const problems = [...(await this.releaseProblems(client, update)), ...(isRollback ? [] : newProblems(target, outdated))]
     if (problems.length > 0 || readyPods === 'none') return problems
     const status = (await this.api.get<{ readonly data?: Status }>(this.statusPath))?.data ?? {}
     const onError = (task: string) => (error: unknown) => {
@@ -54,8 +55,20 @@ export class Preflight {
       problems.push(...(await releaseObstacles(client, ownSupport).catch(onError('check the change of image'))))
     if (problems.length > 0) return problems
     await this.setTemporarily(client, protectiveSettings(target, outdated), status).catch(onError('change the retention cluster-wide'))
-    await this.maybePublishObstacles(client, target.image, status)
     return problems
+  }
+
+  /** Also runs if the image's name stays, because a tag can move to another release. */
+  private async releaseProblems(client: AdminClient, { pods, readyPods }: Update): Promise<string[]> {
+    if (!pods.some((it) => it.isOutdated) || !pods.some((it) => it.isRunning)) return []
+    const { refusal, unknown } = checkOldPods(pods, await readReportedReleases(client))
+    if (refusal !== null) return [refusal]
+    if (unknown.length === 0) return []
+    const message = `The guard cannot read the release of ${unknown.join(', ')}.`
+    // With a failing pod, the update may be the repair.
+    if (readyPods === 'all') return [message]
+    this.noteOnce('read the releases', message)
+    return []
   }
 
   private noteOnce(subject: string, line: string): void {
@@ -96,23 +109,5 @@ export class Preflight {
     for (const { name, value } of changes)
       this.note(value === undefined ? `Removed the cluster-wide ${name}.` : `Set ${name}=${value} cluster-wide until all pods have it.`)
     if (wanted.size === 0) await this.api.patch(this.statusPath, { data: { temporarySettings: null } })
-  }
-
-  /** The guard of these releases checks nothing, so the chart must refuse them before it replaces this guard. */
-  private async maybePublishObstacles(client: AdminClient, image: string, status: Status): Promise<void> {
-    const { clock } = client.ports
-    if (clock.mono() < this.nextPublishAt) return
-    const usage = await readUsage(client, keysAfter050).catch((error: unknown) => {
-      if (!(error instanceof AdminError)) throw error
-      return null
-    })
-    this.nextPublishAt = clock.mono() + publishIntervalMs
-    if (usage === null) return
-    for (const [version, support] of Object.entries(releasedSupport)) {
-      const key = `obstacles_${version.split('.', 2).join('_')}`
-      // A build between two releases has the version of the earlier one.
-      const text = image.replace(':v', ':').includes(`:${version}`) ? '' : obstaclesOf(usage, support).join('\n')
-      if (text !== (status[key] ?? '')) await this.api.patch(this.statusPath, { data: { [key]: text } })
-    }
   }
 }

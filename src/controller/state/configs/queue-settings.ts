@@ -3,17 +3,14 @@
 import { deadLetterPrefixOf, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import { topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
-import { rateLimitKey } from '../../../config/queue-rate-limit.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { linkOwnedKeys, owningLink } from '../../../metadata/mirror-settings.ts'
 import { ownerQueueOf } from '../../../metadata/queue-parts.ts'
-import { runsTimers } from '../../../metadata/supported-features.ts'
 import { replicationFactorOf } from '../../../metadata/timer-topics.ts'
 import type { NodeFinding } from '../../../protocol/health-fields.ts'
-import { timersKey, timersPendingKey, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { timersKey, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { deadLetterConfigs, durabilityKeys, sizeKeys, timerTopicConfigs } from '../../../protocol/queues/part-configs.ts'
-import { retryNowKey } from '../../../protocol/queues/retry-now.ts'
 import type { ClusterSettingSources, ControllerState, RecordBatch } from '../state.ts'
 import { clearElr, MIN_ISR } from './min-isr.ts'
 
@@ -80,24 +77,7 @@ export function queuePartFindings(state: ClusterSettingSources): readonly NodeFi
     if (replicationFactorOf(image, name) < replicationFactorOf(image, queue)) keys.push('replication factor')
     return keys.length === 0 ? [] : `Topic ${name} has weaker settings than its queue: ${keys.join(', ')}. Give it those of topic ${queue}.`
   })
-  const messages = [...rollbackWarnings(image), ...weaker].slice(0, findingsMax)
-  return messages.map((message) => ({ kind: 'settings-differ', message, nodes: [], partitions: [], isWarning: true }))
-}
-
-/** Release 0.6.0 ignores these keys, and its controller refuses to pause or delete a queue that has one. */
-function rollbackWarnings({ brokers, configs }: ClusterImage): string[] {
-  const older = [...brokers.all()].find((it) => !runsTimers(it))
-  if (older === undefined) return []
-  const remedies = [
-    [rateLimitKey, 'delete the key'],
-    [retryNowKey, 'delete the key'],
-    [timersPendingKey, 'run "odradek queue create NAME --job-delays"'],
-  ] as const
-  return [...configs.all()].flatMap(({ type, name }) =>
-    remedies
-      .filter(([key]) => configs.of(type, name).has(key))
-      .map(([key, remedy]) => `Broker ${older.id} does not support ${key} of group ${name}. Upgrade the broker, or ${remedy}.`),
-  )
+  return weaker.slice(0, findingsMax).map((message) => ({ kind: 'settings-differ', message, nodes: [], partitions: [], isWarning: true }))
 }
 
 /** A higher number means safer or larger records. */

@@ -6,7 +6,7 @@ import { parseEnv } from 'node:util'
 import { isPerDirectory } from '../../../../config/server-brokers.ts'
 import type { ConfigFinding } from '../../../../node/config-check.ts'
 import { decodeText } from '../../../../node/text-encoding.ts'
-import { type Folder, installScriptName, type Owner, replaceFile, syncDirectory, updateFolder } from '../../files.ts'
+import { type Folder, installScriptName, replaceFile, syncDirectory, updateFolder } from '../../files.ts'
 import { diffSettings, settingsOf, valuesAfter, withSettings } from '../../merge-settings.ts'
 import { unitTemplate } from '../../program-files.ts'
 import { hasSystemd, runTool, serviceOf, startUnit, unitFile, unitText, upgradedUnit, withDirectories } from '../../service.ts'
@@ -15,9 +15,9 @@ import { erase, type Identity, type Inventory, inventory } from '../../uninstall
 import { programPath } from '../archive.ts'
 import type { Archive, Change, CommandResult, Host, HostFiles, HostState, Release, ServiceState, Snapshot } from '../host.ts'
 import { decode, encode, type Step } from '../session-protocol.ts'
-import { addedDirectories, directoryProblems, formatDirectories, logDirectories } from './added-directories.ts'
-import { findJournaled } from './journaled-directories.ts'
+import { addedDirectories, directoryProblems, formatDirectories } from './added-directories.ts'
 import { brokerProcesses, hasCrashed, mainProcess } from './main-process.ts'
+import { programVersion } from './program-version.ts'
 import { Releases } from './releases.ts'
 import { startCommand } from './start-command.ts'
 
@@ -66,17 +66,19 @@ export class Installation implements Steps {
 
   inspect({ withKeys } = { withKeys: false }): HostState {
     const { link } = this.releases
-    const [service, record] = [this.service(), this.load('started')]
+    const [service, record, undo] = [this.service(), this.load('started'), this.load('undo')]
     return {
       ...service,
       files: this.files(withKeys),
       release: this.release(),
+      runningVersion: this.runningVersion(),
+      previousVersion: undo && programVersion(this.programOf(undo)),
       mayBeRecovering: record?.id !== service.process?.id || record?.followsStop !== true,
       hasCrashed: hasSystemd(this.root) && hasCrashed(),
       hasSystemd: hasSystemd(this.root),
       hasUnit: this.unit() !== null,
       startCommand: startCommand(this.root, upgradedUnit(this.unit() ?? '', null, join(link, programPath)), link),
-      unconfirmed: this.load('undo')?.snapshot ?? null,
+      unconfirmed: undo?.snapshot ?? null,
       journal: contentOf(this.recordFile('journal'))?.toString(),
     }
   }
@@ -111,8 +113,7 @@ export class Installation implements Steps {
     const program = release === null ? this.program() : [this.releases.pathOf(this.releases.targetOf(release), programPath)]
     return this.withFolder(files, (folder) => {
       const install = [...program, 'node', 'install', folder, '--program', join(this.releases.link, programPath), ...this.userOption()]
-      // Releases up to 0.6.0 lack the option.
-      if (installScriptName in files && this.run([...install, '--help']).stdout.includes('--check')) {
+      if (installScriptName in files) {
         const result = this.run([...install, '--check'], '', this.variables())
         return result.status === 0 ? [] : [outputOf(result).replaceAll(folder, this.directory)]
       }
@@ -178,12 +179,14 @@ export class Installation implements Steps {
   restart(): ServiceState {
     const followsStop = mainProcess() !== null && this.load('undo')?.processId !== null
     const given = { settings: this.text(configName), target: this.releases.current(), followsStop }
-    const failure = this.replayJournalsFor(this.program())
-    if (failure !== null) throw new Error(failure)
     startUnit('restart')
     const main = mainProcess()
     if (main !== null) unlessDiskIsFull(() => this.save('started', { id: main.id, ...given }))
     return this.service()
+  }
+
+  stop(): void {
+    runTool('systemctl', 'stop', 'odradek')
   }
 
   confirm(): void {
@@ -198,11 +201,6 @@ export class Installation implements Steps {
     const undo = this.load('undo')
     if (undo === null && settings === undefined) return this.service()
     unlessDiskIsFull(() => this.saveStarted())
-    const failure = undo === null || mainProcess()?.id === undo.processId ? null : this.replayJournalsFor(this.programBefore(undo))
-    if (failure !== null) {
-      startUnit('restart')
-      throw new Error(`The node keeps its present release. ${failure}`)
-    }
     if (undo !== null) this.restore(undo)
     if (settings !== undefined) {
       this.saveEdited()
@@ -244,32 +242,15 @@ export class Installation implements Steps {
     return this.releases.pack(release)
   }
 
-  /**
-   * If `next` cannot read journals, stops the node, which could start one at any time. Another release then replays any that is left.
-   * Returns the reason why `next` cannot start, or null.
-   */
-  private replayJournalsFor(next: readonly string[]): string | null {
-    const directories = [...logDirectories(this.text(configName)), ...serviceOf(this.unit() ?? '').directories]
-    const canReplay = (program: readonly string[]): boolean => this.run([...program, 'storage', '--help']).stdout.includes('replay-journal')
-    if (canReplay(next)) return null
-    const undo = this.load('undo')
-    const programs = [...(undo === null ? [] : [this.programBefore(undo)]), ...this.releases.programs().map((it) => [it])]
-    const program = programs.find(canReplay)
-    const mayStartJournal = program !== undefined && mainProcess() !== null
-    if (!mayStartJournal && findJournaled(directories) === undefined) return null
-    runTool('systemctl', 'stop', 'odradek')
-    const found = findJournaled(directories)
-    if (found === undefined) return null
-    if (program === undefined) return `No release on this host can replay the journal in ${found.path}. Apply the release that wrote it.`
-    const words = [...program, 'storage', 'replay-journal', '--config', join(this.directory, configName)]
-    const result = this.run(words, '', this.variables(), found.owner)
-    const left = findJournaled(directories)
-    return left === undefined
-      ? null
-      : `The older release cannot open ${left.path}, because the replay of its journal failed: ${outputOf(result)}`
+  /** A switch also changes the unit, so the process of an unconfirmed change may have started with the saved one. */
+  private runningVersion(): string | null {
+    const [started, undo] = [this.started(), this.load('undo')]
+    if (started?.target === undefined) return null
+    const unit = started.id === undo?.processId ? undo.unit : (this.unit() ?? '')
+    return programVersion(this.programOf({ unit, target: started.target }))
   }
 
-  private programBefore({ unit, target }: Records['undo']): readonly string[] {
+  private programOf({ unit, target }: Pick<Records['undo'], 'unit' | 'target'>): readonly string[] {
     const { link } = this.releases
     return serviceOf(unit).program.map((it) =>
       target !== null && it.startsWith(`${link}/`) ? this.releases.pathOf(target, relative(link, it)) : it,
@@ -425,16 +406,9 @@ export class Installation implements Steps {
     return { ...parseEnv(contentOf(join(this.root, 'etc/default/odradek'))?.toString() ?? ''), NODE_OPTIONS: '' }
   }
 
-  private run([program = '', ...words]: readonly string[], input = '', variables: object = {}, owner?: Owner): CommandResult {
+  private run([program = '', ...words]: readonly string[], input = '', variables: object = {}): CommandResult {
     const env = { ...process.env, ...variables }
-    const user = owner !== undefined && process.getuid?.() === 0 ? { ...owner, cwd: '/' } : {}
-    const { status, signal, stdout, stderr, error } = spawnSync(program, words, {
-      ...user,
-      input,
-      env,
-      encoding: 'utf8',
-      maxBuffer: Infinity,
-    })
+    const { status, signal, stdout, stderr, error } = spawnSync(program, words, { input, env, encoding: 'utf8', maxBuffer: Infinity })
     return status === null
       ? { status: 1, stdout: '', stderr: `Cannot run ${program}: ${error?.message ?? signal}` }
       : { status, stdout, stderr }

@@ -114,11 +114,6 @@ export class Releases {
     return { ...release, bytes: compress(execFileSync('tar', words, { maxBuffer: Infinity })) }
   }
 
-  /** The executable of each release, the current one first. */
-  programs(): readonly string[] {
-    return this.targets().map((it) => this.pathOf(it, programPath))
-  }
-
   private targets(): readonly string[] {
     const entries = existsSync(this.directory) ? readdirSync(this.directory, { withFileTypes: true }) : []
     const names = entries.filter((it) => it.isDirectory() && !it.name.startsWith('.')).map((it) => it.name)
