@@ -136,7 +136,7 @@ async function prepareNpm() {
   await step('pg and BullMQ of test/rig/guide-packages', () => guidePackagesDirectory())
   await step('runtimes and tools of test/rig/toolchains', () => toolchainsDirectory())
   // Two tests that start together would otherwise both build an archive.
-  for (const version of ['0.5.0', '0.6.0', '0.7.0'])
+  for (const version of ['0.5.0', '0.6.0', '0.7.0', '0.8.0'])
     if (withoutHistory(releases[version]) === false) await step(`the archive of release ${version}`, () => releasedArchive(version))
 }
 

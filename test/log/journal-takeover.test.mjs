@@ -1,7 +1,7 @@
 // @tier integration, full
 // @always stored data
 // @seconds 25
-// Kafka and release 0.5.0 know no journal. They must refuse a directory that depends on one, and read every record after a replay or a
+// Kafka knows no journal. It must refuse a directory that depends on one, and read every record after a replay or a
 // clean shutdown.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -12,7 +12,6 @@ import { buildBatch, dist } from '../rig/build.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
-import { releases, withoutHistory } from '../rig/released.mjs'
 import { runsAllVariants } from '../rig/variants.mjs'
 import { ask } from '../rig/wire.mjs'
 
@@ -100,17 +99,12 @@ const kafkaRefusal = /Invalid meta.properties version string 'J'/
 test('Kafka refuses an unclean directory until its journal is replayed', kafka, (t) => refusesUntilReplay(t, 'kafka', kafkaRefusal))
 
 if (runsAllVariants) {
-  const released = { skip: withoutHistory(releases['0.5.0']) }
   const separateMetadata = async (_, directory) => [{ 'metadata.log.dir': join(directory, 'metadata') }]
 
   test('Kafka also refuses it if the metadata log is elsewhere', kafka, (t) =>
     refusesUntilReplay(t, 'kafka', kafkaRefusal, separateMetadata),
   )
   test('Kafka opens a directory after a clean shutdown', kafka, (t) => opensAfterCleanShutdown(t, 'kafka'))
-  test('0.5.0 refuses an unclean directory until its journal is replayed', released, (t) =>
-    refusesUntilReplay(t, '0.5.0', /of version 'J'/),
-  )
-  test('0.5.0 opens a directory after a clean shutdown', released, (t) => opensAfterCleanShutdown(t, '0.5.0'))
 }
 
 test("a topic's name does not accept the loss of the journal, and the released flag does", async (t) => {

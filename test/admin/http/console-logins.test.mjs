@@ -7,7 +7,7 @@ import { after, before, suite, test } from 'node:test'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { browserOf } from '../../rig/console-logins.mjs'
 import { basic } from '../../rig/console-users.mjs'
-import { releases, withoutHistory } from '../../rig/released.mjs'
+import { without } from '../../rig/peers.mjs'
 
 const ids = [1, 2, 3]
 const retry = { 'X-Odradek-Retry': '1' }
@@ -143,15 +143,15 @@ for (const quorum of /** @type {const} */ (['kraft', 'zookeeper'])) {
   })
 }
 
-test('beside a broker of 0.7.0, a login holds on one broker', { skip: withoutHistory(releases['0.7.0']) }, async (t) => {
-  const cluster = await startCluster({ kinds: ['odradek', 'odradek', '0.7.0'], security: 'sasl_ssl', http: true, properties })
+test('beside a Kafka broker, a login holds on one broker', { skip: without('java') }, async (t) => {
+  const cluster = await startCluster({ kinds: ['odradek', 'odradek', 'kafka'], security: 'sasl_ssl', http: true, properties })
   t.after(() => cluster.stop())
   const browser = browserOf(cluster)
   await statusBecomes(200, browserOf(cluster, basic('admin')))
   const { login, reason } = await browser.logIn(1, 'admin')
   assert.equal(login.onlyBroker, 1)
   assert.match(reason, /older release/)
-  assert.deepEqual(await Promise.all(ids.map(browser.statusOn)), [200, 401, 401])
+  assert.deepEqual(await Promise.all([1, 2].map(browser.statusOn)), [200, 401])
   await browser.ok(1, 'PUT', '/users/alice', { password: 'alice-secret' })
   const { status, headers } = await browser.send(3, 'POST', '/logout')
   assert.deepEqual([status, headers['x-odradek-broker'], headers['set-cookie']], [404, undefined, undefined])
@@ -160,7 +160,7 @@ test('beside a broker of 0.7.0, a login holds on one broker', { skip: withoutHis
   await until('a login is stored', async () => (await browser.logIn(1, 'alice')).login.onlyBroker === null)
   await statusBecomes(200, browser)
 
-  await cluster.swap(cluster.node(3), '0.7.0')
+  await cluster.swap(cluster.node(3), 'kafka')
   await statusBecomes(401, browser)
   assert.match((await browser.ok(1, 'GET', '/session')).reason, /older release/)
   assert.equal((await browser.logIn(2, 'alice')).login.onlyBroker, 2)

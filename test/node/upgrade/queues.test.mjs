@@ -3,8 +3,7 @@
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 25
-// Delayed and failed jobs wait during an upgrade and its rollback. The brokers of 0.7.0 move and copy them, as this build's do.
-// In release 0.6.0, workers have both tasks. Brokers take them over in an upgrade, and return them in a rollback.
+// Delayed and failed jobs wait during an upgrade and its rollback. Workers and senders of both releases run throughout.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'
@@ -19,7 +18,7 @@ import { loadProperties } from '../../rig/steady-load.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
 const attempts = 4
-/** Only the full tier has a mixed cluster and long waits. It takes two minutes for each release. */
+/** Only the full tier has a mixed cluster and long waits. It takes two minutes. */
 const { nodes, longWaitMs, delayMsMax, retryAfterMs } = runsAllVariants
   ? { nodes: 3, longWaitMs: 61_000, delayMsMax: 20_000, retryAfterMs: 2_000 }
   : { nodes: 1, longWaitMs: 5_000, delayMsMax: 4_000, retryAfterMs: 500 }
@@ -156,7 +155,7 @@ async function upgradeFrom(release, t) {
       await swap(node, 'odradek')
     }
     await sendSlowJobs()
-    // The older sender is the first to need this timer topic. After a rollback to 0.6.0, only the newer worker can move its jobs.
+    // The older sender is the first to need this timer topic.
     await cli.ok(createCommand('added'))
     await application.work(newer, 'added')
     await application.send(older.client, 'added', ['plain'], () => longWaitMs)
@@ -200,7 +199,6 @@ async function upgradeFrom(release, t) {
   }
 }
 
-for (const release of runsAllVariants ? ['0.6.0', '0.7.0'] : ['0.7.0'])
-  test(`an upgrade from ${release} and its rollback lose no job, and start none early`, { skip: withoutHistory(releases[release]) }, (t) =>
-    upgradeFrom(release, t),
-  )
+test('an upgrade from 0.8.0 and its rollback lose no job, and start none early', { skip: withoutHistory(releases['0.8.0']) }, (t) =>
+  upgradeFrom('0.8.0', t),
+)

@@ -3,23 +3,24 @@
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 70
-// A cluster of each release becomes a cluster of this build, one node at a time and under load. One of the newest release also returns.
+// Under load, a cluster of 0.8.0 becomes a cluster of this build one node at a time, and returns. Earlier releases upgrade with a stop.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { baseline, isOldRelease } from '../../../dist/admin/old-releases.js'
 import { buildBatch, ErrorCode, recordsOf } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { assertRecordsExpire, expiryProperties } from '../../rig/expiry.mjs'
+import { without } from '../../rig/peers.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
 import { waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { ask } from '../../rig/wire.mjs'
 
-const newestRelease = Object.keys(releases).at(-1)
 const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
 
 async function upgradeFeatures(node) {
@@ -74,11 +75,12 @@ async function createTieredTopic(cluster) {
   }
 }
 
-async function upgradeFrom(release, t) {
+/** Runs `upgrade` on a loaded cluster of a release. Its `progress` resolves when the cluster has taken and served further records. */
+async function underLoad(t, release, quorum, upgrade) {
   const isTiered = !['0.1.0', '0.2.0'].includes(release)
   const bucket = mkdtempSync(join(tmpdir(), 'odradek-upgrade-'))
   const properties = { ...loadProperties, ...expiryProperties, ...(isTiered && tieringProperties(bucket)) }
-  const cluster = await startCluster({ kinds: [release, release, release], security: 'plaintext', properties })
+  const cluster = await startCluster({ kind: release, quorum, security: 'plaintext', properties })
   let load
   t.after(() => {
     load?.cancel()
@@ -89,38 +91,8 @@ async function upgradeFrom(release, t) {
     const checkTiering = isTiered ? await createTieredTopic(cluster) : null
     const progress = () => Promise.all([load.progress(), checkTiering?.()])
     await progress()
-    const swap = async (node, kind) => {
-      await cluster.swap(node, kind)
-      await cluster.waitReady()
-      await progress()
-      if (release === '0.7.0') await assertRecordsExpire(cluster, [[1, 2, 3], [2, 3, 1], [3, 1, 2], [node.id]])
-    }
-
-    const lacksLevels = ['0.1.0', '0.2.0'].includes(release)
-    // The first two steps have new brokers under an old controller.
-    const active = await cluster.activeController()
-    const [first, second] = cluster.nodes.filter((it) => it !== active)
-    await swap(first, 'odradek')
-    await swap(second, 'odradek')
-    // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
-    await swap(active, release)
-    t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
-    if (lacksLevels)
-      assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
-    // A rollback of one node leaves its stored metadata position behind.
-    if (!lacksLevels) for (const kind of [release, 'odradek']) await swap(first, kind)
-    if (release !== '0.1.0') await assertTransactions(cluster, 'mixed-transactions')
-    await swap(active, 'odradek')
-    assert.equal(await hasNewLevels(first), !lacksLevels, 'only an operator upgrades the levels')
-
-    await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
-    for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
-    await assertTransactions(cluster, 'transactions')
+    await upgrade(cluster, progress)
     await load.progress()
-    if (release === newestRelease) {
-      for (const node of cluster.nodes) await swap(node, release)
-      await assertTransactions(cluster, 'returned-transactions')
-    }
     t.diagnostic(`${await load.verify()} acknowledged records`)
     for (const node of cluster.nodes)
       assert.doesNotMatch(node.logTail(Infinity), /\((metadata-conflict|records-set-aside|remote-segment-damaged|remote-history-\w+)\)/)
@@ -130,10 +102,51 @@ async function upgradeFrom(release, t) {
   }
 }
 
+async function rollAndReturn(t, cluster, progress) {
+  const swap = async (node, kind) => {
+    await cluster.swap(node, kind)
+    await cluster.waitReady()
+    await progress()
+    await assertRecordsExpire(cluster, [[1, 2, 3], [2, 3, 1], [3, 1, 2], [node.id]])
+  }
+  // The first two steps have new brokers under an old controller.
+  const active = await cluster.activeController()
+  const [first, second] = cluster.nodes.filter((it) => it !== active)
+  await swap(first, 'odradek')
+  await swap(second, 'odradek')
+  // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
+  await swap(active, baseline.version)
+  t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
+  // A rollback of one node leaves its stored metadata position behind.
+  for (const kind of [baseline.version, 'odradek']) await swap(first, kind)
+  await assertTransactions(cluster, 'mixed-transactions')
+  await swap(active, 'odradek')
+  await assertTransactions(cluster, 'transactions')
+  for (const node of cluster.nodes) await swap(node, baseline.version)
+  await assertTransactions(cluster, 'returned-transactions')
+}
+
+async function stopAndStart(release, cluster, progress) {
+  await cluster.restartAs('odradek', 'SIGTERM')
+  await progress()
+  const first = cluster.node(1)
+  assert.equal(await hasNewLevels(first), !['0.1.0', '0.2.0'].includes(release), 'only an operator upgrades the levels')
+  await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
+  for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
+  await assertTransactions(cluster, 'transactions')
+}
+
+for (const quorum of ['kraft', 'zookeeper']) {
+  const skip = withoutHistory(baseline.commit) || (quorum === 'zookeeper' && without('zookeeper'))
+  test(`a cluster with ${quorum} rolls from ${baseline.version} and back, and loses nothing`, { skip }, (t) =>
+    underLoad(t, baseline.version, quorum, (cluster, progress) => rollAndReturn(t, cluster, progress)),
+  )
+}
+
 /** The upgrades from 0.1.0 and 0.7.0 together take all steps of theirs. */
 const onlyInFullTier = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']
 
-for (const [release, commit] of Object.entries(releases).filter(([it]) => runsAllVariants || !onlyInFullTier.includes(it)))
-  test(`a rolling upgrade from ${release} loses nothing, and then has all features`, { skip: withoutHistory(commit) }, (t) =>
-    upgradeFrom(release, t),
+for (const release of Object.keys(releases).filter((it) => isOldRelease(it) && (runsAllVariants || !onlyInFullTier.includes(it))))
+  test(`a stop and a start from ${release} lose nothing, and give all features`, { skip: withoutHistory(releases[release]) }, (t) =>
+    underLoad(t, release, 'kraft', (cluster, progress) => stopAndStart(release, cluster, progress)),
   )

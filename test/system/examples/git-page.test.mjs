@@ -2,7 +2,7 @@
 // @always upgrades
 // @needs npm-registry
 // @seconds 170
-// Follows "Deploy from git" in docs/operations/deploy.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the
+// Follows "Deploy from git" in docs/operations/deploy.md on a cluster that release 0.8.0 set up. The operator's machine reaches only the
 // sshd of the jump host h4, on which an application writes and reads. The integration tier ends after the revert.
 import assert from 'node:assert/strict'
 import { copyFileSync } from 'node:fs'
@@ -20,16 +20,15 @@ const { deploy, upgrade } = pages
 const sampleOf = (heading, language) => stepsOf(deploy).find((it) => it.heading === heading && it.language === language).code
 const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
 const hosts = ['h1', 'h2', 'h3']
-const skip = needsMachines() ?? withoutHistory(releases['0.6.0'])
+const skip = needsMachines() ?? withoutHistory(releases['0.8.0'])
 const jobScript = `unset ODRADEK_SSH; export TMPDIR=~\n${sampleOf('Set up the job', 'sh')}`
 
-/** Release 0.6.0 needs a direct route to the brokers. */
 async function setUpOldCluster(site) {
   const { home } = site.rig.machines.admin
   await site.shrinkOffsetsTopic()
-  await site.upload(releasedArchive('0.6.0'))
+  await site.upload(releasedArchive('0.8.0'))
   await site.follow(deploy, 'Get the release')
-  await site.follow(deploy, 'Set up the cluster', { isOldRelease: true })
+  await site.follow(deploy, 'Set up the cluster')
   await site.on('h4').run(`ln -s '${home}/billing.properties'; PATH=$(echo '${home}'/${oldRelease}bin):$PATH`)
   await site.addApplication()
   await site.upload(currentArchive(), 'new')
@@ -139,12 +138,12 @@ test('jobs apply a setting, an upgrade and a revert from git, through a jump hos
 })
 
 if (runsAllVariants)
-  test('ssh is also enough for a host of release 0.5.0', { skip, timeout: 600_000 }, async (t) => {
+  test('ssh is also enough for a host of release 0.8.0', { skip, timeout: 600_000 }, async (t) => {
     const { machines, stop } = await startMachines(1)
     t.after(stop)
     const { admin, h1 } = machines
     const apply = 'odradek deploy --yes --allow-downtime'
-    copyFileSync(releasedArchive('0.5.0'), join(admin.home, 'release.tar.gz'))
+    copyFileSync(releasedArchive('0.8.0'), join(admin.home, 'release.tar.gz'))
     await admin.run(`
     nft 'add table inet wall; add chain inet wall out { type filter hook output priority 0; }; add rule inet wall out oifname lan tcp dport != 22 reject'
     odradek() { node '${root}/dist/app/main.js' "$@"; }

@@ -119,42 +119,30 @@ export async function followLaterSections(site) {
   site.assertFollowed(deploy, (section) => !Object.values(sections).includes(section))
 }
 
-/** Release 0.5.0 would run the jobs of a paused queue. */
-async function tryRollbackWithPausedQueue({ admin }) {
-  await admin.run('odradek queue create payouts --partitions 1; odradek queue pause payouts')
-  assert.match(await admin.fail('odradek deploy rollback --yes'), /ignores a pause.*payouts[^]*Nothing was changed/)
-  await admin.run('odradek queue delete payouts --yes')
-}
+const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
 
-/** Release 0.7.0 states its keys in its archive. */
-async function tryRollbackWithNewerKey({ admin }) {
-  const key = 'odradek.transaction.abort.forgotten.enable'
-  await admin.run(`odradek config set --cluster ${key}=false`)
-  assert.match(await admin.fail('odradek deploy rollback --yes'), new RegExp(`lacks ${key}[^]*Nothing was changed`))
-  await admin.run(`odradek config delete --cluster ${key}`)
-}
-
-/** By old release: the page whose set-up its commands can follow, and a rollback that must be refused. */
-const oldReleases = {
-  '0.5.0': { setUpPage: byHand, tryRollback: tryRollbackWithPausedQueue },
-  '0.7.0': { setUpPage: deploy, tryRollback: tryRollbackWithNewerKey },
-}
-
-/** The old release sets the cluster up with its own commands. Needs h1 to h3. */
-export async function followUpgradePage(site, oldArchive, newArchive, oldVersion) {
-  const { setUpPage, tryRollback } = oldReleases[oldVersion]
-  const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
+/** The old release sets the cluster up with its own commands. */
+async function setUpOld(site, oldArchive, version) {
   await site.upload(oldArchive)
   await site.follow(deploy, 'Get the release')
-  await site.follow(setUpPage, 'Set up the cluster', { isOldRelease: true })
+  await site.follow(version === '0.5.0' ? byHand : deploy, 'Set up the cluster', { isOldRelease: version !== '0.8.0' })
+}
+
+async function prepare(site, newArchive) {
   await site.upload(newArchive, 'new')
   await site.follow(upgrade, '1. Prepare')
   await site.addApplication()
+}
+
+/** For a cluster of 0.8.0. Needs h1 to h3. */
+export async function followUpgradePage(site, oldArchive, newArchive) {
+  await setUpOld(site, oldArchive, '0.8.0')
+  if (runsAllVariants) assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, 'Upgrade Node')), [1, 0, 0])
+  await prepare(site, newArchive)
 
   assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, '2. Replace each node')), [1, 1, 1])
   await assertRelease(site, newRelease)
   if (!runsAllVariants) return
-  await site.step('A refused rollback', () => tryRollback(site))
   for (const starts of [1, 0]) {
     assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, 'Go back')), [starts, starts, starts])
     await assertRelease(site, oldRelease)
@@ -165,5 +153,25 @@ export async function followUpgradePage(site, oldArchive, newArchive, oldVersion
   const levels = await site.follow(upgrade, '3. Raise the feature levels')
   assert.match(levels, /^metadata\.version +33 \(4\.4-IV2\) +7 \(3\.3-IV3\) +33 \(4\.4-IV2\)$/m)
   assert.match(levels, /^The features already have these levels\.$/m)
-  site.assertFollowed(upgrade)
+  site.assertFollowed(upgrade, (section) => section !== 'From an older release')
+}
+
+/** For a cluster of an earlier release. Needs h1 to h3. */
+export async function followUpgradeWithStop(site, oldArchive, newArchive, oldVersion) {
+  const { admin, application } = site
+  await setUpOld(site, oldArchive, oldVersion)
+  await prepare(site, newArchive)
+  const pids = await site.onEach(mainPid)
+  const refusal = await admin.fail('odradek deploy --yes --archive new/odradek-*.tar.gz')
+  assert.match(refusal, /h1, h2, h3 run a release before 0\.8\.0.*commit cd42720a9.*--all-at-once[^]*Nothing was changed/)
+  assert.deepEqual(await site.onEach(mainPid), pids)
+
+  await application.stop()
+  assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, 'With a stop')), [1, 1, 1])
+  await assertRelease(site, newRelease)
+  await application.start()
+  assert.match(await admin.fail('odradek deploy rollback --yes'), new RegExp(`Odradek ${oldVersion} is too old`))
+  await admin.run('odradek deploy --save; odradek deploy --dry-run --exit-code; git init --quiet; git add cluster')
+  assert.doesNotMatch(await admin.run('git diff --cached'), /PRIVATE KEY/)
+  site.assertFollowed(upgrade, (section) => section === 'From an older release')
 }

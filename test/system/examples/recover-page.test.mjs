@@ -1,7 +1,7 @@
 // @tier integration, full
 // @needs npm-registry
 // @seconds 100
-// Follows the recovery sections of docs/operations/deploy.md with a real sshd, on hosts that release 0.5.0 installed.
+// Follows the recovery sections of docs/operations/deploy.md with a real sshd, on hosts that release 0.8.0 installed.
 // ODRADEK_RELEASED_ARCHIVE names an archive of that release that is already built.
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
@@ -26,10 +26,10 @@ test(
     t.after(stop)
     const { admin } = machines
     const read = (path) => readFileSync(join(admin.home, path), 'utf8')
-    copyFileSync(process.env.ODRADEK_RELEASED_ARCHIVE ?? releasedArchive('0.5.0'), join(admin.home, 'release.tar.gz'))
+    copyFileSync(process.env.ODRADEK_RELEASED_ARCHIVE ?? releasedArchive('0.8.0'), join(admin.home, 'release.tar.gz'))
     await admin.run(`
     tar -xzf release.tar.gz
-    odradek-0.5.0/bin/odradek init --hosts h1,h2,h3 --archive release.tar.gz --set log.retention.hours=-1
+    odradek-0.8.0/bin/odradek deploy init --hosts h1,h2,h3 --archive release.tar.gz --set log.retention.hours=-1
     echo num.partitions=7 >> cluster/h2/server.properties
     for h in h1 h2 h3; do scp -r cluster/$h $h: && ssh $h sudo $h/install; done
     odradek() { node '${root}/dist/app/main.js' "$@"; }
