@@ -150,7 +150,7 @@ test('beside a Kafka broker, a login holds on one broker', { skip: without('java
   await statusBecomes(200, browserOf(cluster, basic('admin')))
   const { login, reason } = await browser.logIn(1, 'admin')
   assert.equal(login.onlyBroker, 1)
-  assert.match(reason, /older release/)
+  assert.match(reason, /runs Kafka/)
   assert.deepEqual(await Promise.all([1, 2].map(browser.statusOn)), [200, 401])
   await browser.ok(1, 'PUT', '/users/alice', { password: 'alice-secret' })
   const { status, headers } = await browser.send(3, 'POST', '/logout')
@@ -162,6 +162,6 @@ test('beside a Kafka broker, a login holds on one broker', { skip: without('java
 
   await cluster.swap(cluster.node(3), 'kafka')
   await statusBecomes(401, browser)
-  assert.match((await browser.ok(1, 'GET', '/session')).reason, /older release/)
+  assert.match((await browser.ok(1, 'GET', '/session')).reason, /runs Kafka/)
   assert.equal((await browser.logIn(2, 'alice')).login.onlyBroker, 2)
 })
