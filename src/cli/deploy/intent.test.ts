@@ -60,7 +60,7 @@ function open(t: TestContext, release = '0.5.0') {
   }
 }
 
-for (const release of ['0.5.0', '0.6.0', '0.7.0'])
+for (const release of ['0.5.0', '0.6.0', '0.7.0', '0.8.0'])
   test(`a directory of ${release} needs no change, and its folders can be installed and renewed`, async (t) => {
     const { directory, read, plan } = open(t, release)
     const { folders, warnings } = plan()
@@ -199,20 +199,21 @@ test('git gets no secret, and a checkout has the same intent with the parts that
   assert.equal(read('admin/cluster.json'), text)
 })
 
-test('saving a directory of 0.7.0 changes neither its description nor its secrets', (t) => {
-  const { read, apply } = open(t, '0.7.0')
-  const contents = () => ['admin/cluster.json', 'admin/secrets.json', 'admin/revisions', '.gitignore', 'h1/node.json'].map(read)
-  const before = contents()
-  apply()
-  assert.deepEqual(contents(), before)
-})
+for (const release of ['0.7.0', '0.8.0'])
+  test(`saving a directory of ${release} changes neither its description nor its secrets`, (t) => {
+    const { read, apply } = open(t, release)
+    const contents = () => ['admin/cluster.json', 'admin/secrets.json', 'admin/revisions', '.gitignore', 'h1/node.json'].map(read)
+    const before = contents()
+    apply()
+    assert.deepEqual(contents(), before)
+  })
 
-for (const release of ['0.6.0', '0.7.0'])
+for (const release of ['0.6.0', '0.7.0', '0.8.0'])
   test(`a checkout of a saved ${release} directory has no password, and gives the hosts the same files`, (t) => {
     const { directory, read, plan, apply, clean } = open(t, release)
     const before = plan().folders.map((it) => it.config)
     const local = apply()
-    assert.doesNotMatch(clean().map(read).join(), /user_ops|password|PRIVATE KEY|storedKey/)
+    assert.doesNotMatch(clean().map(read).join(), /user_ops|password|client secret of|PRIVATE KEY|storedKey/)
     const { description, intent } = readIntent(directory, local)
     assert.deepEqual(
       description.nodes.map((it) => configOf(description, intent, it)),

@@ -34,6 +34,7 @@ const fixtures = {
   2: readArchive(2, 'backup'),
   '2 of release 0.6.0': readArchive(2, 'backup-0.6.0'),
   '2 of release 0.7.0': readArchive(2, 'backup-0.7.0'),
+  '2 of release 0.8.0': readArchive(2, 'backup-0.8.0'),
 }
 
 /** Adds one note to the last backup. The fixtures lack their cluster, so the record does not come from a broker. */
@@ -118,7 +119,7 @@ for (const [format, stored] of Object.entries(fixtures)) {
     assert.deepEqual((await client.ask(1, 'describeAcls', { ...anyAcl, operation: 1, permissionType: 1 })).resources[0].acls, [acl])
     assert.deepEqual((await client.ask(1, 'describeClientQuotas', { components: [] })).entries, [quota])
 
-    const hasMacs = format === '2 of release 0.7.0'
+    const hasMacs = ['2 of release 0.7.0', '2 of release 0.8.0'].includes(format)
     assert.equal(/Not authenticated/.test(plan.warnings.join()), format !== '1' && !hasMacs)
     const next = (note, options) => world.run(continueSeries(new Repository(store, admin), note, options))
     const restore = async (name, key) => {

@@ -9,11 +9,14 @@ import { createTopic, encode, leaderPort, produce, writeCompactedTopic } from '.
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 import { ask } from '../../rig/wire.mjs'
 import { writeArchive } from './archive.mjs'
+import { stateSettings, writeDelayingQueue, writeDrops, writeFencedProducers, writeLogins, writeStalledQueue } from './cluster-state.mjs'
 import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf, zookeeperTopics } from './content.mjs'
 import { startDev } from './dev-cluster.mjs'
+import { writeFailover } from './failover.mjs'
 import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
 import { historySettings, writeSetAside, writeTiered } from './histories.mjs'
 import { queueSettings, writeBackups, writeQueue } from './queues.mjs'
+import { writeCompressed, writeJsonSchemas } from './records.mjs'
 import { exportFile, resourceSettings, writeResources } from './resources.mjs'
 import { writeSchemas } from './schemas.mjs'
 import { capture } from './simulated-storage.mjs'
@@ -21,7 +24,7 @@ import { newSites, writeSites } from './sites.mjs'
 import { timerSettings, writeRecordedBackup, writeRemovedBroker, writeTimers } from './timers.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[1-7]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[1-8]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -198,7 +201,41 @@ async function resourcesFixture(quorum) {
   const world = new ClusterWorld(3, 1, resourceSettings, { quorum })
   await world.startAll()
   const written = await writeResources(load, world)
-  return { ...written, exportedFile: await exportFile(load, world), ...(await stopWithTimers(world)) }
+  return { ...written, exportedFile: await exportFile(load, world, format), ...(await stopWithTimers(world)) }
+}
+
+/** Three clusters. The first has the content of format version 7. @param {'kraft' | 'zookeeper'} quorum */
+async function threeClustersFixture(quorum) {
+  return { ...(await resourcesFixture(quorum)), state: await stateFixture(quorum), failover: await failoverFixture(quorum) }
+}
+
+/** Node 3 is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function stateFixture(quorum) {
+  const world = new ClusterWorld(3, 1, stateSettings, { quorum })
+  await world.startAll()
+  const producers = await writeFencedProducers(load, world)
+  await writeCompressed(load, world)
+  const acceptedRecords = await writeJsonSchemas(load, world)
+  const backupIds = await writeDrops(load, world)
+  await writeStalledQueue(load, world)
+  const dueAt = await writeDelayingQueue(load, world)
+  const logins = await writeLogins(load, world)
+  const exportedFile = await exportFile(load, world, format)
+  world.kill(3)
+  for (const id of [1, 2]) await world.stop(id, 60_000)
+  await world.clock.advance(5000)
+  const written = { producers, acceptedRecords, backupIds, exportedFile, dueAt, logins }
+  return { ...written, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
+}
+
+/** Only the site that has taken over is stored. @param {'kraft' | 'zookeeper'} quorum */
+async function failoverFixture(quorum) {
+  const { startSites } = await load('sim/scenario/sites.js')
+  const { east, west } = await startSites({ east: { quorum: 'kraft' }, west: { quorum } })
+  const producer = await writeFailover(load, { east, west })
+  await west.stop(1)
+  await west.clock.advance(5000)
+  return { producer, stoppedAt: west.clock.wall(), ...(await capture(west, ZooKeeperClient)) }
 }
 
 async function stopWithTimers(world) {
@@ -213,6 +250,15 @@ async function stopWithTimers(world) {
 
 const format = Number(formatArgument)
 const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
-const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture, timersFixture, resourcesFixture][format - 1]
+const fixture = [
+  firstFixture,
+  featuresFixture,
+  sitesFixture,
+  historiesFixture,
+  queuesFixture,
+  timersFixture,
+  resourcesFixture,
+  threeClustersFixture,
+][format - 1]
 writeArchive(format, 'zookeeper', await fixture('zookeeper'))
 writeArchive(format, 'kraft', await fixture('kraft'))

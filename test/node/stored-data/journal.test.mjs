@@ -9,7 +9,7 @@ import { restore } from './simulated-storage.mjs'
 const { ClusterWorld } = await load('sim/cluster-world.js')
 const { fetchRaw, textsOf } = await load('sim/cluster-requests.js')
 
-for (const format of [6, 7])
+for (const format of [6, 7, 8])
   test(`the journals of format version ${format} are replayed and deleted`, async () => {
     const archive = readArchive(format, 'journal')
     // The fixture's seed would repeat its random ids.

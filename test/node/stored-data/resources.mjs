@@ -1,4 +1,4 @@
-// The resource file of format version 7, and the jobs of its queues. generate.mjs writes them with the released build, and
+// The resource file of format versions 7 and 8, and the jobs of its queues. generate.mjs writes them with the released build, and
 // resources.test.mjs expects them.
 import { featureSettings } from './features.mjs'
 import { connect } from './queues.mjs'
@@ -100,9 +100,9 @@ export async function writeResources(load, world) {
 }
 
 /** The output of `odradek export`. */
-export async function exportFile(load, world) {
-  const { printExport } = await load('cli/cluster/resource-actions.js')
+export async function exportFile(load, world, format) {
+  const { printExport } = await load(format === 7 ? 'cli/cluster/resource-actions.js' : 'cli/cluster/resource-export.js')
   const lines = []
-  await world.run(printExport({ client: world.admin(), note: () => {}, print: (_, linesOf) => lines.push(...linesOf()) }))
+  await world.run(printExport({ client: world.admin(), flags: {}, note: () => {}, print: (_, linesOf) => lines.push(...linesOf()) }))
   return lines.join('\n')
 }

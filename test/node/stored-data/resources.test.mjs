@@ -1,8 +1,8 @@
 // @tier integration
 // @needs only-cpu
-// @seconds 7
-// This build starts on the disks and znodes of format version 7, in the simulated cluster, and restores their backup. A resource file has
-// created the queues that these tests use.
+// @seconds 14
+// This build starts on the disks and znodes of format versions 7 and 8, in the simulated cluster, and restores their backups. A resource
+// file has created the queues that these tests use.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { load } from '../../rig/build.mjs'
@@ -20,13 +20,16 @@ const { alterConfigs, describeConfigs } = await load('network/client/configs.js'
 /** The time that a due job may take to start. */
 const lateMsMax = 5_000
 
-for (const [quorum, source] of [
-  ['kraft', 'disks'],
-  ['zookeeper', 'disks'],
-  ['kraft', 'backup'],
+for (const [format, quorum, source] of [
+  [7, 'kraft', 'disks'],
+  [7, 'zookeeper', 'disks'],
+  [7, 'kraft', 'backup'],
+  [8, 'kraft', 'disks'],
+  [8, 'zookeeper', 'disks'],
+  [8, 'kraft', 'backup'],
 ]) {
-  describe(`the resources in the ${source} of a ${quorum} cluster of format version 7`, () => {
-    const stored = readArchive(7, quorum)
+  describe(`the resources in the ${source} of a ${quorum} cluster of format version ${format}`, () => {
+    const stored = readArchive(format, quorum)
     const errors = []
     const calls = []
     let world, admin, client

@@ -95,6 +95,7 @@ export async function openRegistry(load, world) {
   const [clock, closer] = [new ManualClock(), new AbortController()]
   const decoder = new SchemaRegistry(clock, transport, new CodecWorker(clock, closer.signal))
   return {
+    codec: decoder,
     close: () => closer.abort(),
     async call(method, path, body) {
       const response = await transport({ method, path, body: JSON.stringify(body) ?? '' })

@@ -1,4 +1,4 @@
-// The delayed jobs, the paused queue and the cluster's records of format versions 6 and 7. generate.mjs writes them with the released
+// The delayed jobs, the paused queue and the cluster's records of format versions 6 to 8. generate.mjs writes them with the released
 // build, and timers.test.mjs expects them.
 import { passphrase } from './backup.mjs'
 import { connect, queueSettings } from './queues.mjs'

@@ -1,8 +1,8 @@
 // @tier integration
 // @needs only-cpu
-// @seconds 20
-// This build starts on the disks and znodes of format versions 6 and 7, in the simulated cluster, and restores their backups. Its brokers
-// move the delayed jobs that the workers of 0.6.0 and the brokers of 0.7.0 have left.
+// @seconds 30
+// This build starts on the disks and znodes of format versions 6 to 8, in the simulated cluster, and restores their backups. Its brokers
+// move the delayed jobs that the workers of 0.6.0 and the brokers of later releases have left.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { load } from '../../rig/build.mjs'
@@ -29,6 +29,9 @@ for (const [format, quorum, source] of [
   [7, 'kraft', 'disks'],
   [7, 'zookeeper', 'disks'],
   [7, 'kraft', 'backup'],
+  [8, 'kraft', 'disks'],
+  [8, 'zookeeper', 'disks'],
+  [8, 'kraft', 'backup'],
 ]) {
   describe(`the ${source} of a ${quorum} cluster of format version ${format}`, () => {
     const stored = readArchive(format, quorum)
