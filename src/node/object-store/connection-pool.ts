@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { type AgentOptions, Agent as HttpAgent, STATUS_CODES } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import type { OnReadOpts, Socket } from 'node:net'
@@ -80,12 +81,23 @@ export function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, s
     const abort = (): void => connecting.abort()
     signal.addEventListener('abort', abort)
     Object.assign(agent.connectOpts, { signal: connecting.signal })
-    const socket = await connect(request, options).finally(() => signal.removeEventListener('abort', abort))
-    if (socket.writable) return socket
-    socket.destroy()
-    throw new NetworkError('EPROXY', `CONNECT was refused with HTTP ${status} ${STATUS_CODES[status] ?? ''}`)
+    try {
+      const socket = await connect(request, options)
+      if (socket.writable) return await afterHandshake(socket, connecting.signal)
+      socket.destroy()
+      throw new NetworkError('EPROXY', `CONNECT was refused with HTTP ${status} ${STATUS_CODES[status] ?? ''}`)
+    } finally {
+      signal.removeEventListener('abort', abort)
+    }
   }
   return agent
+}
+
+/** Node fails a request whose new socket has unread bytes, and a nearby server's handshake can arrive that early. */
+async function afterHandshake(socket: Socket, signal: AbortSignal): Promise<Socket> {
+  const onTimeout = (): void => void socket.destroy(new NetworkError('ETIMEDOUT', 'the TLS handshake timed out'))
+  await once(socket.once('timeout', onTimeout), 'secureConnect', { signal })
+  return socket.off('timeout', onTimeout)
 }
 
 function forwarded(request: Exchange, proxy: HttpProxy): Exchange {
