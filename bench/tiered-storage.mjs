@@ -159,7 +159,7 @@ async function measureRead() {
   const [endOffset] = await offsetsAt(cluster, topic, positions.end)
   await cliFor(cluster.bootstrap).ok(`topic alter ${topic} -c remote.storage.enable=true -c local.retention.ms=1`)
   await until('all records are only remote', () => firstOffsetOnDisk(node, topic) === endOffset, patiently)
-  const urls = (await s3.keys('')).filter((key) => key.endsWith('.log')).map(s3.downloadUrl)
+  const urls = await Promise.all((await s3.keys('')).filter((key) => key.endsWith('.log')).map(s3.downloadUrl))
   const readAll = () => read(node, [{ partition: 0, offset: 0, endOffset }]).then((it) => [it.rate, it.cpuMsPerMegabyte])
   const [plain, remote, cpuMs] = await mediansOf(async () => [await downloadRate(urls), ...(await readAll())])
   print('read', `${remote.toFixed(0)} MB/s, plain download ${plain.toFixed(0)} MB/s: ${(remote / plain).toFixed(2)} times`)

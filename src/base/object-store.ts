@@ -16,7 +16,7 @@ export interface ObjectStoreSettings {
   readonly s3?: S3Settings
 }
 
-export const credentialSources = ['keys', 'environment', 'web-identity', 'container', 'instance'] as const
+export const credentialSources = ['keys', 'environment', 'profile', 'web-identity', 'container', 'instance'] as const
 
 export interface S3Settings {
   /** Null takes the endpoint from the environment, or else uses AWS. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import aws4 from 'aws4'
+import { S3Client } from '@aws-sdk/client-s3'
 import { minioBinary, seaweedBinary } from './peers.mjs'
 import { freePorts, spawnBound, temporaryDirectory, until } from './processes.mjs'
 
@@ -49,6 +49,16 @@ async function seaweedfs(home) {
   return { port: ports[0], env: {}, command }
 }
 
+/** @param {string} method @param {URL} url */
+async function presign(method, url) {
+  const options = { credentials, region: 'us-east-1', defaultsMode: /** @type {const} */ ('standard') }
+  const signer = await new S3Client(options).config.signer()
+  const { protocol, host, hostname, pathname: path, searchParams } = url
+  const headers = { host, 'X-Amz-Content-Sha256': 'UNSIGNED-PAYLOAD' }
+  const { query } = await signer.presign({ method, protocol, hostname, path, headers, query: Object.fromEntries(searchParams) })
+  return `${url.origin}${path}?${new URLSearchParams(query)}`
+}
+
 /** @param {string} kind minio or seaweedfs */
 export async function startS3Server(kind = 'minio') {
   const home = temporaryDirectory('s3')
@@ -56,7 +66,7 @@ export async function startS3Server(kind = 'minio') {
   const host = `127.0.0.1:${port}`
   /** @type {import('node:child_process').ChildProcess} */
   let child
-  const signedUrl = (method, path) => `http://${host}${aws4.sign({ service: 's3', host, method, path, signQuery: true }, credentials).path}`
+  const signedUrl = (method, path) => presign(method, new URL(`http://${host}${path}`))
   const server = {
     url: `s3://${bucket}/tiered`,
     /** The broker's settings for this server. */
@@ -67,7 +77,7 @@ export async function startS3Server(kind = 'minio') {
       'odradek.remote.storage.s3.secret.access.key': credentials.secretAccessKey,
     },
     /** A signed request that uses no code of the product. @param {string} method @param {string} path starts with the bucket */
-    request: (method, path) => fetch(signedUrl(method, path), { method }),
+    request: async (method, path) => fetch(await signedUrl(method, path), { method }),
     /** @param {string} key relative to `url` */
     downloadUrl: (key) => signedUrl('GET', `/${bucket}/tiered/${key}`),
     /** The first 1,000 keys with the prefix, relative to `url`. @param {string} prefix */

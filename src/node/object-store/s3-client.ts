@@ -1,12 +1,9 @@
-import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
-import { stringify } from 'node:querystring'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type * as Aws4 from 'aws4'
+import type * as Sdk from '@aws-sdk/client-s3'
 import { backoffMs } from '../../base/backoff.ts'
-import { lazyPackage } from '../../base/lazy-package.ts'
 import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import {
   type ObjectStoreSettings,
@@ -18,18 +15,17 @@ import {
 } from '../../base/object-store.ts'
 import { type Clock, type ConnectionBudget, type Log, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
-import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Millis } from '../../base/units.ts'
 import type { Environment } from '../../config/environment.ts'
+import { profileNameOf, readProfileDefaults } from './aws-profile.ts'
+import { createSdkClient, s3Sdk, type Command, sendCommand, type SignedRequest } from './aws-sdk.ts'
 import { sizeOf, slicesOf } from './body.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { type Credentials, credentialsOf } from './credentials.ts'
 import type { Reply } from './http-exchange.ts'
 import { proxyFor, unusedProxyHint } from './proxy.ts'
-import { type S3Address, s3AddressOf } from './s3-address.ts'
-import { type Failure, failureOf, networkFailureOf, type S3Action } from './s3-errors.ts'
-import { ServerClock } from './server-clock.ts'
-
-const aws4 = lazyPackage<typeof Aws4>('aws4')
+import { type S3Address, s3AddressOf, type S3Location, s3LocationOf } from './s3-address.ts'
+import { type Failure, failureOf, networkFailureOf, type S3Action, serviceErrorOf } from './s3-errors.ts'
 
 const attemptsMax = 3
 const backoff = { firstMs: 200, maxMs: 2_000 }
@@ -43,6 +39,8 @@ const connectionsMax = { reads: 64, uploads: 16, others: 16 }
 /** Closes an idle connection before the server is likely to. */
 const idleMsMax = 4_000
 const warningIntervalMs: Millis = 60_000
+/** Servers accept a signature whose time is 5 to 15 minutes off, so a smaller difference does not explain a refusal. */
+const skewMsMin: Millis = 4 * 60_000
 
 export interface S3Deps {
   readonly environment: Environment
@@ -54,11 +52,8 @@ export interface S3Deps {
 
 export interface S3Request {
   readonly action: S3Action
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** Absent for a request to the bucket. */
   readonly key?: string
-  readonly query?: Readonly<Record<string, string>>
-  readonly headers?: Readonly<Record<string, string>>
   readonly body?: Buffer | StreamedBody
   readonly responseBytesMax?: number
   readonly into?: Buffer | undefined
@@ -71,9 +66,22 @@ export interface S3Request {
   readonly acceptedStatuses?: readonly number[]
 }
 
-/** Signs, sends and retries the requests to one bucket. */
+/** Creates the SDK's command for one attempt. The command of a streamed upload has no body, because the SDK would read ahead in it. */
+export type CommandOf<Output> = (target: { readonly Bucket: string; readonly Key: string }) => Command<Output>
+
+export interface S3Response<Output> extends Reply {
+  /** Empty for an accepted error status. */
+  readonly output: Partial<Output>
+}
+
+interface Session {
+  readonly address: S3Address
+  readonly sdk: Sdk.S3Client
+}
+
+/** Sends the SDK's commands to one bucket, with time limits and retries. */
 export class S3Client {
-  readonly serverClock: ServerClock
+  readonly location: S3Location
   private readonly environment: Environment
   private readonly settings: Required<ObjectStoreSettings>
   private readonly clock: Clock
@@ -84,7 +92,9 @@ export class S3Client {
   private readonly credentials: RefreshedValue<Credentials>
   private readonly pools = new Map<keyof typeof connectionsMax, ConnectionPool>()
   private readonly closing = new AbortController()
-  private resolvedAddress: S3Address | undefined
+  private session: Session | undefined
+  /** The SDK asks several times for each request, and each `credentials.get` may wait for a slow refresh. */
+  private signingKeys: Credentials = { accessKeyId: '', secretAccessKey: '' }
   private authorities: string | undefined
 
   constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
@@ -94,26 +104,29 @@ export class S3Client {
     this.budget = deps.budget
     this.log = deps.log
     this.environment = deps.environment
-    this.serverClock = new ServerClock(deps.clock)
-    const { credentials, proxy } = settings.s3
-    const bucketRegion = (): string => this.address.region
-    this.credentials = credentialsOf(credentials, { ...deps, serverClock: this.serverClock, bucketRegion, proxy, signal })
+    this.location = s3LocationOf(settings.url)
+    const serverTime = (): number => this.clock.wall() + this.clockOffsetMs
+    this.credentials = credentialsOf({ ...deps, settings: settings.s3, serverTime, signal })
     setMaxListeners(Infinity, signal)
+    // A later load would stall a running broker, and could find the files of another release.
+    s3Sdk()
   }
 
-  /** Throws StoreError. An invalid endpoint variable fails the requests, and not the broker's start. */
-  get address(): S3Address {
-    return (this.resolvedAddress ??= s3AddressOf(this.settings.url, this.settings.s3, this.environment))
+  /** The server's time minus the local time. It is 0 until the server refuses a request and shows a clearly different time. */
+  get clockOffsetMs(): Millis {
+    const offsetMs = this.session?.sdk.config.systemClockOffset ?? 0
+    return Math.abs(offsetMs) < skewMsMin ? 0 : offsetMs
   }
 
   /** Rejects with StoreError, or with the error of the request's body. */
-  async send(request: S3Request): Promise<Reply> {
+  async send<Output>(request: S3Request, commandOf: CommandOf<Output>): Promise<S3Response<Output>> {
+    if (request.key?.split('/').includes('..') === true) throw this.errorOf(request, 'access-denied', 'the key is outside the prefix')
     const limitMs =
       kindOf(request) === 'uploads' || request.mayBeSlow === true ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
     const deadline = (request.startedAt ?? this.clock.mono()) + limitMs
     let hasRefreshed = false
     for (let attempt = 1; !this.isClosed; attempt += 1) {
-      const outcome = await this.attempt(request, attempt, deadline)
+      const outcome = await this.attempt(request, commandOf, attempt, deadline)
       if ('status' in outcome) return outcome
       if (request.signal?.aborted === true) throw this.errorOf(request, 'unavailable', 'the request was cancelled')
       const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
@@ -134,7 +147,13 @@ export class S3Client {
   }
 
   errorOf({ action, key = '' }: S3Request, problem: StoreProblem, reason: string, detail?: StoreErrorDetail): StoreError {
-    return new StoreError(problem, `${action} on s3://${this.address.bucket}/${this.address.prefix}${key} failed: ${reason}.`, detail)
+    return new StoreError(problem, `${action} on s3://${this.location.bucket}/${this.location.prefix}${key} failed: ${reason}.`, detail)
+  }
+
+  /** The error for an entry that a successful response lists as failed. */
+  async entryErrorOf(request: S3Request, entry: unknown): Promise<StoreError> {
+    const { problem, reason } = failureOf(serviceErrorOf(entry), 200, request.action, (await this.openSession()).address)
+    return this.errorOf(request, problem, reason)
   }
 
   close(): void {
@@ -142,54 +161,88 @@ export class S3Client {
     for (const pool of this.pools.values()) pool.close()
   }
 
-  private async attempt(request: S3Request, attempt: number, deadline: Millis): Promise<Reply | Failure> {
-    const { method, body, responseBytesMax = documentBytesMax } = request
-    const url = this.urlOf(request)
-    const credentials = await this.credentials.get()
-    const { lastError } = this.credentials
-    if (lastError instanceof StoreError) this.warn('credentials', `${lastError.message} Using the last credentials until S3 refuses them.`)
-    const signedAt = this.serverClock.now()
-    const { path, headers } = this.sign(request, url, credentials, signedAt)
-    try {
-      const reply = await this.poolOf(request, url).exchange({
-        url,
-        options: { method, path, headers, ca: this.readAuthorities(request) },
-        signals: [this.closing.signal, request.signal],
-        into: request.into,
-        body: body === undefined ? undefined : slicesOf(body),
-        responseBytesMax,
-        stallTimeoutMs: this.settings.stallTimeoutMs,
-        confirmationTimeoutMs: this.confirmationTimeoutMs(request, attempt),
-        timeoutMs: Math.max(1, deadline - this.clock.mono()),
-        onSocket: (socket) => this.count(socket),
-      })
-      return reply.status < 300 ? reply : this.onRefusal(request, reply, signedAt)
-    } catch (error) {
-      if (!(error instanceof NetworkError)) throw error
-      // The file may have been replaced along with the server's certificate.
-      this.authorities = undefined
-      const failure = networkFailureOf(error, this.address)
-      return { ...failure, reason: failure.reason + unusedProxyHint(url, this.settings.s3.proxy, this.environment) }
-    }
+  /** An invalid endpoint variable fails the requests, and not the broker's start. */
+  private async openSession(): Promise<Session> {
+    if (this.session !== undefined) return this.session
+    const { url, s3 } = this.settings
+    const profile = profileNameOf(s3.credentials, this.environment)
+    const address = s3AddressOf(url, s3, this.environment, profile === null ? {} : await readProfileDefaults(profile))
+    return (this.session ??= { address, sdk: createSdkClient(address, () => Promise.resolve(this.signingKeys)) })
   }
 
-  private onRefusal({ action, acceptedStatuses = [] }: S3Request, reply: Reply, signedAt: Timestamp): Reply | Failure {
-    const failure = failureOf(reply, action, this.address)
-    if (this.serverClock.maybeCorrect(reply, signedAt)) {
-      const problem = this.serverClock.problem()
-      if (problem !== null) this.warn('clock', problem)
-      return { ...failure, isRetriable: true }
-    }
+  private async attempt<Output>(
+    request: S3Request,
+    commandOf: CommandOf<Output>,
+    attempt: number,
+    deadline: Millis,
+  ): Promise<S3Response<Output> | Failure> {
+    // The credentials come first: they prove that the profile exists, before its endpoint is fixed.
+    this.signingKeys = await this.credentials.get()
+    const { lastError } = this.credentials
+    if (lastError instanceof StoreError) this.warn('credentials', `${lastError.message} Using the last credentials until S3 refuses them.`)
+    const { address, sdk } = await this.openSession()
+    const signedOffsetMs = this.clockOffsetMs
+    const command = commandOf({ Bucket: address.bucket, Key: address.prefix + (request.key ?? '') })
+    const transport = (signed: SignedRequest): Promise<Reply> => this.exchange(request, signed, attempt, deadline)
+    const outcome = await sendCommand(sdk, command, transport).catch((error: unknown) => {
+      if (error instanceof NetworkError) return this.onNetworkError(error, address)
+      throw error
+    })
+    if ('problem' in outcome) return outcome
+    if ('output' in outcome) return { ...outcome.reply, output: outcome.output }
+    const { reply, error } = outcome
+    const failure = failureOf(serviceErrorOf(error), reply.status, request.action, address)
+    if (this.noteClockCorrection(signedOffsetMs)) return { ...failure, isRetriable: true }
     // AWS refuses an expired token with status 400, which other servers use for an unsupported request.
-    return acceptedStatuses.includes(reply.status) && failure.needsNewCredentials !== true ? reply : failure
+    const isAccepted = request.acceptedStatuses?.includes(reply.status) === true && failure.needsNewCredentials !== true
+    return isAccepted ? { ...reply, output: {} } : failure
+  }
+
+  private async exchange(
+    request: S3Request,
+    { url, options, body: document }: SignedRequest,
+    attempt: number,
+    deadline: Millis,
+  ): Promise<Reply> {
+    const { body = document, responseBytesMax = documentBytesMax } = request
+    return this.poolOf(request, url).exchange({
+      url,
+      options: { ...options, ca: this.readAuthorities(request) },
+      signals: [this.closing.signal, request.signal],
+      into: request.into,
+      body: body === undefined ? undefined : slicesOf(body),
+      responseBytesMax,
+      stallTimeoutMs: this.settings.stallTimeoutMs,
+      confirmationTimeoutMs: options.method === 'GET' ? undefined : this.confirmationTimeoutMs(body, attempt),
+      timeoutMs: Math.max(1, deadline - this.clock.mono()),
+      onSocket: (socket) => this.count(socket),
+    })
+  }
+
+  private onNetworkError(error: NetworkError, address: S3Address): Failure {
+    // The file may have been replaced along with the server's certificate.
+    this.authorities = undefined
+    const failure = networkFailureOf(error, address)
+    return { ...failure, reason: failure.reason + unusedProxyHint(new URL(address.bucketUrl), this.settings.s3.proxy, this.environment) }
+  }
+
+  /** Returns true if the SDK has corrected its time since a request was signed. Servers differ in their error code for a wrong time. */
+  private noteClockCorrection(signedOffsetMs: Millis): boolean {
+    const offsetMs = this.clockOffsetMs
+    if (Math.abs(offsetMs - signedOffsetMs) < skewMsMin) return false
+    // The offset returns to 0 after an operator has corrected the local clock.
+    if (offsetMs === 0) return true
+    const difference = `${Math.round(Math.abs(offsetMs) / 1000)} s ${offsetMs > 0 ? 'behind' : 'ahead of'}`
+    const remedy = "Signing with the server's time. Correct the clock, because retention uses it."
+    this.warn('clock', `This machine's clock is ${difference} the S3 server's. ${remedy}`)
+    return true
   }
 
   private warn(kind: 'clock' | 'credentials' | 'timeout', message: string): void {
     if (!this.isClosed && this.warnings(kind).admit(this.clock.mono())) this.log?.write('warn', 'remote-store-degraded', message)
   }
 
-  private confirmationTimeoutMs({ method, body }: S3Request, attempt: number): Millis | undefined {
-    if (method === 'GET') return undefined
+  private confirmationTimeoutMs(body: S3Request['body'], attempt: number): Millis {
     const mebibytes = body === undefined ? 0 : Math.floor(sizeOf(body) / 1024 ** 2)
     return (confirmation.stallTimeouts * this.settings.stallTimeoutMs + confirmation.msPerMebibyte * mebibytes) * 2 ** (attempt - 1)
   }
@@ -204,32 +257,6 @@ export class S3Client {
     this.countedSockets.add(socket)
     this.budget?.add('node', 1)
     socket.once('close', () => this.budget?.add('node', -1))
-  }
-
-  private urlOf(request: S3Request): URL {
-    const { key, query } = request
-    const { bucketUrl, prefix } = this.address
-    if (!URL.canParse(bucketUrl)) throw this.errorOf(request, 'no-bucket', `${bucketUrl} is not a URL. Check the region and the path style`)
-    const names = key === undefined ? [] : (prefix + key).split('/')
-    if (names.includes('..')) throw this.errorOf(request, 'access-denied', 'the key is outside the prefix')
-    return new URL(`${[bucketUrl, ...names.map(encodeURIComponent)].join('/')}?${stringify(query)}`)
-  }
-
-  private sign({ method, body, headers: own }: S3Request, url: URL, credentials: Credentials, at: Timestamp): Aws4.Request {
-    const isInMemory = body === undefined || Buffer.isBuffer(body)
-    const headers = {
-      ...own,
-      ...(body === undefined ? {} : { 'content-length': sizeOf(body) }),
-      'user-agent': 'odradek',
-      'x-amz-content-sha256': isInMemory
-        ? createHash('sha256')
-            .update(body ?? '')
-            .digest('hex')
-        : 'UNSIGNED-PAYLOAD',
-      'x-amz-date': new Date(at).toISOString().replace(/[:-]|\.\d+/g, ''),
-    }
-    const path = url.pathname + url.search
-    return aws4().sign({ service: 's3', region: this.address.region, host: url.host, method, path, headers }, credentials)
   }
 
   private poolOf(request: S3Request, url: URL): ConnectionPool {

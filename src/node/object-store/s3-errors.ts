@@ -1,9 +1,7 @@
 import type { StoreErrorDetail, StoreProblem } from '../../base/object-store.ts'
 import type { NetworkError } from '../../base/ports.ts'
 import { objectStoreKeys as keys } from '../../config/tables/object-store.ts'
-import type { Reply } from './http-exchange.ts'
 import type { S3Address } from './s3-address.ts'
-import { textOf } from './xml.ts'
 
 /** The IAM permission that a request needs. */
 export type S3Action = 'PutObject' | 'GetObject' | 'ListBucket' | 'DeleteObject'
@@ -17,6 +15,22 @@ export interface Failure {
   readonly isTimeout?: boolean
 }
 
+/** An error response, as the SDK has parsed it. A missing text is empty. */
+export interface ServiceError {
+  /** Undefined if the error is not about a response. */
+  readonly status: number | undefined
+  readonly code: string
+  readonly message: string
+  readonly region: string
+  readonly archiveTier: string
+}
+
+interface SdkError {
+  readonly $metadata?: { readonly httpStatusCode?: number }
+  readonly $response?: { readonly headers: Readonly<Record<string, string>> }
+  readonly [element: string]: unknown
+}
+
 const credentialCodes = new Set(['InvalidAccessKeyId', 'ExpiredToken', 'InvalidToken', 'InvalidTokenId', 'TokenRefreshRequired'])
 const transientCodes = new Set([
   'RequestTimeout',
@@ -28,21 +42,32 @@ const transientCodes = new Set([
   'ConditionalRequestConflict',
 ])
 
+/** `error` is an exception of the SDK, or an entry of the errors of DeleteObjects. */
+export function serviceErrorOf(error: unknown): ServiceError {
+  const { $metadata, $response, ...elements } = error as SdkError
+  const textOf = (value: unknown): string => (typeof value === 'string' ? value.slice(0, 400).replace(/\p{Cc}/gu, ' ') : '')
+  const code = textOf(elements['Code'])
+  const message = textOf(error instanceof Error ? error.message : elements['Message'])
+  return {
+    status: $metadata?.httpStatusCode,
+    code,
+    // Without a code, the text is a complaint of the SDK's parser.
+    message: code === '' || message === 'UnknownError' ? '' : message,
+    region: textOf(elements['Region'] || $response?.headers['x-amz-bucket-region']),
+    archiveTier: textOf(elements['AccessTier'] || elements['StorageClass']),
+  }
+}
+
 /** Explains an error response. A bare 404 may come from a proxy, so only `NoSuchKey` proves that an object is missing. */
-export function failureOf({ status, headers, body }: Reply, action: S3Action, address: S3Address): Failure {
-  const xml = body.toString()
-  const field = (name: string): string =>
-    textOf(xml, name)
-      .slice(0, 400)
-      .replace(/\p{Cc}/gu, ' ')
-  const code = field('Code')
-  const region = field('Region') || String(headers['x-amz-bucket-region'] ?? address.region)
+export function failureOf(error: ServiceError, status: number, action: S3Action, address: S3Address): Failure {
+  const { code } = error
+  const region = error.region || address.region
   const failure = (problem: StoreProblem, text: string, isRetriable = false): Failure => {
     return { problem, reason: `${text.replace(/\.$/, '')} (${code || `HTTP ${status}`})`, isRetriable }
   }
   if (code === 'NoSuchKey') return failure('no-object', 'the object does not exist')
   if (code === 'InvalidObjectState') {
-    const tier = field('AccessTier') || field('StorageClass') || 'an archive tier'
+    const tier = error.archiveTier || 'an archive tier'
     return failure('archived', `the object is archived in ${tier}. Restore it, and exclude the prefix from the bucket's archiving rules`)
   }
   if (code === 'NoSuchBucket')
@@ -52,8 +77,8 @@ export function failureOf({ status, headers, body }: Reply, action: S3Action, ad
   if (credentialCodes.has(code))
     return { ...failure('bad-credentials', 'the access key is unknown or has expired', true), needsNewCredentials: true }
   if (code === 'SignatureDoesNotMatch') return failure('bad-credentials', 'the secret access key is wrong, or a proxy changes the requests')
-  if (code === 'RequestTimeTooSkewed') return failure('bad-credentials', "this machine's clock differs too much from the server's")
-  const message = field('Message') || 'the response has no S3 error message'
+  if (code === 'RequestTimeTooSkewed') return failure('bad-credentials', "this machine's clock differs too much from the server's", true)
+  const message = error.message || 'the response has no S3 error message'
   if (/^SlowDown|Throttl|^RequestLimitExceeded/.test(code) || status === 429)
     return failure('throttled', 'the server is throttling requests', true)
   if (code === 'AccessDenied' || status === 403) return failure('access-denied', `${denialOf(action, code, message)}: ${message}`)

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import type * as Sdk from '@aws-sdk/client-s3'
 import {
   archiveClasses,
   type Etag,
@@ -13,11 +14,12 @@ import {
 } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { s3Sdk } from './aws-sdk.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
-import type { Reply } from './http-exchange.ts'
-import { S3Client, type S3Deps, type S3Request } from './s3-client.ts'
-import { failureOf } from './s3-errors.ts'
-import { elementsOf, escapeXml, textOf } from './xml.ts'
+import { S3Client, type S3Deps, type S3Request, type S3Response } from './s3-client.ts'
+
+type UploadOptions = Omit<Sdk.PutObjectCommandInput, 'Bucket' | 'Key'>
+type Stored = S3Response<Pick<Sdk.PutObjectOutput, 'ETag' | 'ServerSideEncryption'>>
 
 const keysPerDeleteMax = 1_000
 /** A versioned bucket returns empty pages while it skips delete markers, and Object Lock may keep millions of those. */
@@ -45,19 +47,17 @@ export class S3Store implements ObjectStore {
 
   /** Reads the body twice, because the checksum is a header. Object Lock requires it, and it keeps a damaged upload from being stored. */
   async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
-    const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono(), mayBeSlow: this.isForBackups }
+    const request: S3Request = { action: 'PutObject', key, body, startedAt: this.clock.mono(), mayBeSlow: this.isForBackups }
     const md5 = await this.md5Of(request, body)
-    const headers = { 'content-md5': md5.toString('base64'), ...uploadHeadersOf(this.settings, body) }
+    const content = Buffer.isBuffer(body) ? { Body: body } : { ContentLength: body.sizeBytes }
+    const options = { ...content, ContentMD5: md5.toString('base64'), ...storageOptionsOf(this.settings, body) }
     // A server may ignore the checksum, so an unexpected ETag repeats a segment's upload once.
     for (let mayRepeat = this.isEtagMd5 && !Buffer.isBuffer(body); ; mayRepeat = false) {
-      const reply = await (this.isForBackups
-        ? this.putUnderPolicy(key, { ...request, headers }, md5)
-        : this.client.send({ ...request, headers }))
-      if (reply.headers.etag === undefined)
-        throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
-      const etag = etagOf(reply.headers.etag)
+      const { output } = await (this.isForBackups ? this.putUnderPolicy(key, request, options, md5) : this.upload(request, options))
+      if (output.ETag === undefined) throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
+      const etag = etagOf(output.ETag)
       const isMd5 = etag.toLowerCase() === md5.toString('hex')
-      const usesKms = String(reply.headers['x-amz-server-side-encryption']).startsWith('aws:kms')
+      const usesKms = output.ServerSideEncryption?.startsWith('aws:kms') === true
       if (!isMd5 && !usesKms && mayRepeat) continue
       if (!Buffer.isBuffer(body)) this.isEtagMd5 = isMd5
       return { etag }
@@ -66,16 +66,11 @@ export class S3Store implements ObjectStore {
 
   async get(key: string, range?: ObjectRange): Promise<Buffer> {
     const request = this.getRequest(key, range?.length)
-    if (range === undefined) return (await this.client.send(request)).body
+    if (range === undefined) return (await this.download(request)).body
     const { start, length, into, signal } = range
     if (length === 0) return Buffer.alloc(0)
-    const { headers, body } = await this.client.send({
-      ...request,
-      into,
-      signal,
-      headers: { range: `bytes=${start}-${start + length - 1}` },
-    })
-    const [, first = 0, size = headers['content-length']] = /^bytes (\d+)-\d+\/(.+)$/.exec(headers['content-range'] ?? '') ?? []
+    const { output, body } = await this.download({ ...request, into, signal }, { Range: `bytes=${start}-${start + length - 1}` })
+    const [, first = 0, size = output.ContentLength] = /^bytes (\d+)-\d+\/(.+)$/.exec(output.ContentRange ?? '') ?? []
     if (Number(first) === start && body.length === length) return body
     if (Number(first) === start && Number(size) < start + length)
       throw this.client.errorOf(request, 'corrupt', `the object is shorter than ${start + length} bytes`)
@@ -83,25 +78,28 @@ export class S3Store implements ObjectStore {
   }
 
   async list(prefix: string, { after = '', isShallow = false }: Parameters<ObjectStore['list']>[1] = {}): Promise<ObjectPage> {
-    const root = this.client.address.prefix
-    const request: S3Request = { action: 'ListBucket', method: 'GET' }
-    const query = { 'list-type': '2', prefix: root + prefix, ...(isShallow ? { delimiter: '/' } : {}) }
+    const root = this.client.location.prefix
+    const request: S3Request = { action: 'ListBucket' }
+    const query = { Prefix: root + prefix, ...(isShallow && { Delimiter: '/' }) }
     // Some servers refuse a start outside the prefix.
     if (after > prefix && !after.startsWith(prefix)) return { objects: [], next: null }
-    let position: Record<string, string> = after > prefix ? { 'start-after': root + after } : {}
+    let position: { StartAfter?: string; ContinuationToken?: string } = after > prefix ? { StartAfter: root + after } : {}
     const deadline = this.clock.mono() + emptyPagesMsMax
     while (this.clock.mono() < deadline) {
-      const xml = (await this.client.send({ ...request, query: { ...query, ...position } })).body.toString()
-      // Any other document would read as an empty bucket.
-      if (!xml.includes('</ListBucketResult>')) throw this.client.errorOf(request, 'unavailable', 'the response is not a complete listing')
-      const objects = entriesOf(xml, root, this.client.serverClock.offsetMs).filter(({ key }) => key > after)
-      if (textOf(xml, 'IsTruncated') !== 'true') return { objects, next: null }
+      const { output, body } = await this.client.send(
+        request,
+        ({ Bucket }) => new (s3Sdk().ListObjectsV2Command)({ Bucket, ...query, ...position }),
+      )
+      // The SDK reads any other document as an empty bucket.
+      if (!body.includes('</ListBucketResult>')) throw this.client.errorOf(request, 'unavailable', 'the response is not a complete listing')
+      const objects = entriesOf(output, root, this.client.clockOffsetMs).filter(({ key }) => key > after)
+      if (output.IsTruncated !== true) return { objects, next: null }
       const last = objects.at(-1)
       if (last !== undefined) return { objects, next: last.key }
-      const token = textOf(xml, 'NextContinuationToken')
-      if (token === '' || token === position['continuation-token'])
+      const token = output.NextContinuationToken ?? ''
+      if (token === '' || token === position.ContinuationToken)
         throw this.client.errorOf(request, 'unavailable', 'the listing does not advance')
-      position = { 'continuation-token': token }
+      position = { ContinuationToken: token }
     }
     throw this.client.errorOf(
       request,
@@ -114,7 +112,11 @@ export class S3Store implements ObjectStore {
     for (let at = 0; at < keys.length; at += keysPerDeleteMax) {
       const batch = keys.slice(at, at + keysPerDeleteMax)
       if (await this.deleteBatch(batch)) continue
-      for (const key of batch) await this.client.send({ action: 'DeleteObject', method: 'DELETE', key, acceptedStatuses: [404] })
+      for (const key of batch)
+        await this.client.send(
+          { action: 'DeleteObject', key, acceptedStatuses: [404] },
+          (target) => new (s3Sdk().DeleteObjectCommand)(target),
+        )
     }
   }
 
@@ -123,25 +125,34 @@ export class S3Store implements ObjectStore {
   }
 
   private getRequest(key: string, responseBytesMax = wholeObjectBytesMax): S3Request {
-    return { action: 'GetObject', method: 'GET', key, responseBytesMax, mayBeSlow: this.isForBackups }
+    return { action: 'GetObject', key, responseBytesMax, mayBeSlow: this.isForBackups }
+  }
+
+  /** The bytes are in the response's `body`, where the transport has put them without a further copy. */
+  private download(request: S3Request, options: { Range?: string } = {}): Promise<S3Response<Sdk.GetObjectOutput>> {
+    return this.client.send(request, (target) => new (s3Sdk().GetObjectCommand)({ ...target, ...options }))
+  }
+
+  private upload(request: S3Request, options: UploadOptions): Promise<Stored> {
+    return this.client.send(request, (target) => new (s3Sdk().PutObjectCommand)({ ...target, ...options }))
   }
 
   /** Some servers refuse `If-None-Match`, so it is sent only after a write without it was denied. */
-  private async putUnderPolicy(key: string, request: S3Request, md5: Buffer): Promise<Reply> {
-    const sendPlain = (): Promise<Reply | StoreError> =>
-      this.client.send(request).catch((error: unknown) => {
+  private async putUnderPolicy(key: string, request: S3Request, options: UploadOptions, md5: Buffer): Promise<Stored> {
+    const sendPlain = (): Promise<Stored | StoreError> =>
+      this.upload(request, options).catch((error: unknown) => {
         if (error instanceof StoreError && error.problem === 'access-denied') return error
         throw error
       })
     const first = this.needsCondition ? null : await sendPlain()
     if (first !== null && !(first instanceof StoreError)) return first
     const acceptedStatuses = first === null ? [412] : [412, 400, 501]
-    const reply = await this.client.send({ ...request, headers: { ...request.headers, 'if-none-match': '*' }, acceptedStatuses })
+    const reply = await this.upload({ ...request, acceptedStatuses }, { ...options, IfNoneMatch: '*' })
     if (first !== null && reply.status >= 300 && reply.status !== 412) throw first
     this.needsCondition = true
     if (reply.status !== 412) return reply
     // An attempt whose response was lost may have stored the object.
-    const existing = await this.client.send(this.getRequest(key))
+    const existing = await this.download(this.getRequest(key))
     if (md5.equals(await this.md5Of(request, existing.body))) return existing
     // The policy may exempt this key.
     const last = first ?? (await sendPlain())
@@ -160,37 +171,29 @@ export class S3Store implements ObjectStore {
 
   /** Returns false if the server does not support DeleteObjects, or a proxy refuses its size. */
   private async deleteBatch(keys: readonly string[]): Promise<boolean> {
-    const { address } = this.client
-    const objects = keys.map((key) => `<Object><Key>${escapeXml(address.prefix + key)}</Key></Object>`)
-    const body = Buffer.from(`<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Quiet>true</Quiet>${objects.join('')}</Delete>`)
-    const request: S3Request = {
-      action: 'DeleteObject',
-      method: 'POST',
-      query: { delete: '' },
-      body,
-      acceptedStatuses: [400, 405, 413, 501],
-    }
-    const md5 = await this.md5Of(request, body)
-    const reply = await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } })
-    if (reply.status >= 300) return false
-    const xml = reply.body.toString()
-    const error = elementsOf(xml, 'Error').find((it) => textOf(it, 'Code') !== 'NoSuchKey')
-    if (error === undefined && xml.includes('<DeleteResult')) return true
-    const { problem, reason } = failureOf({ ...reply, body: Buffer.from(error ?? '') }, request.action, address)
-    throw this.client.errorOf(request, problem, reason)
+    const request: S3Request = { action: 'DeleteObject', acceptedStatuses: [400, 405, 413, 501] }
+    const Delete = { Quiet: true, Objects: keys.map((key) => ({ Key: this.client.location.prefix + key })) }
+    const { status, output, body } = await this.client.send(request, ({ Bucket }) => new (s3Sdk().DeleteObjectsCommand)({ Bucket, Delete }))
+    if (status >= 300) return false
+    // The SDK reads any other document as a success.
+    if (!body.includes('<DeleteResult')) throw this.client.errorOf(request, 'unavailable', 'the response does not confirm the deletion')
+    const failed = output.Errors?.find((it) => it.Code !== 'NoSuchKey')
+    if (failed !== undefined) throw await this.client.entryErrorOf(request, failed)
+    return true
   }
 }
 
 /** Manifests, indexes and markers are small or read often, so they stay in the bucket's default class. */
-function uploadHeadersOf(settings: S3Settings, body: Buffer | StreamedBody): Record<string, string> {
+function storageOptionsOf(settings: S3Settings, body: Buffer | StreamedBody): UploadOptions {
   const { encryption, kmsKeyId, usesBucketKey, storageClass } = settings
-  const headers: Record<string, string> = {}
-  if (encryption !== null) headers['x-amz-server-side-encryption'] = encryption
-  if (kmsKeyId !== null) headers['x-amz-server-side-encryption-aws-kms-key-id'] = kmsKeyId
-  if (usesBucketKey !== null) headers['x-amz-server-side-encryption-bucket-key-enabled'] = String(usesBucketKey)
-  if (storageClass !== null && !Buffer.isBuffer(body) && body.sizeBytes >= storageClassBytesMin)
-    headers['x-amz-storage-class'] = storageClass
-  return headers
+  const isLargeSegment = !Buffer.isBuffer(body) && body.sizeBytes >= storageClassBytesMin
+  return {
+    ServerSideEncryption: (encryption ?? undefined) as Sdk.ServerSideEncryption | undefined,
+    SSEKMSKeyId: kmsKeyId ?? undefined,
+    BucketKeyEnabled: usesBucketKey ?? undefined,
+    // Compatible servers have classes that the SDK's type lacks.
+    StorageClass: isLargeSegment ? ((storageClass ?? undefined) as Sdk.StorageClass | undefined) : undefined,
+  }
 }
 
 /** Servers differ in where they quote an ETag. */
@@ -198,16 +201,25 @@ function etagOf(text: string): Etag {
   return text.replaceAll('"', '')
 }
 
-function entriesOf(xml: string, root: string, clockOffsetMs: Millis): ObjectPage['objects'] {
-  // The copy keeps a cached key from retaining the whole document.
-  const keyOf = (element: string, name: string): string => Buffer.from(textOf(element, name).slice(root.length)).toString()
-  const objects = elementsOf(xml, 'Contents').map((it) => ({
-    key: keyOf(it, 'Key'),
-    sizeBytes: Number(textOf(it, 'Size')),
-    modifiedAt: Date.parse(textOf(it, 'LastModified')) - clockOffsetMs,
-    etag: Buffer.from(etagOf(textOf(it, 'ETag'))).toString(),
-    ...(archiveClasses.has(textOf(it, 'StorageClass')) && { hasArchiveClass: true }),
+function entriesOf(
+  { Contents = [], CommonPrefixes = [] }: Sdk.ListObjectsV2Output,
+  root: string,
+  clockOffsetMs: Millis,
+): ObjectPage['objects'] {
+  // The copy keeps a cached string from retaining the parser's pieces of the document.
+  const copyOf = (text: string): string => Buffer.from(text).toString()
+  const objects = Contents.map(({ Key = '', Size = 0, LastModified, ETag = '', StorageClass = '' }) => ({
+    key: copyOf(Key.slice(root.length)),
+    sizeBytes: Size,
+    modifiedAt: Number(LastModified) - clockOffsetMs,
+    etag: copyOf(etagOf(ETag)),
+    ...(archiveClasses.has(StorageClass) && { hasArchiveClass: true }),
   }))
-  const folders = elementsOf(xml, 'CommonPrefixes').map((it) => ({ key: keyOf(it, 'Prefix'), sizeBytes: 0, modifiedAt: 0, etag: '' }))
+  const folders = CommonPrefixes.map(({ Prefix = '' }) => ({
+    key: copyOf(Prefix.slice(root.length)),
+    sizeBytes: 0,
+    modifiedAt: 0,
+    etag: '',
+  }))
   return [...objects, ...folders].sort((a, b) => (a.key < b.key ? -1 : 1))
 }

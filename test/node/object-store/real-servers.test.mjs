@@ -67,11 +67,17 @@ function testServer(kind) {
     }
   })
 
-  test('works with a clock that is an hour ahead or behind', async () => {
+  test('works with a clock that is an hour ahead or behind', async (t) => {
+    const realNow = Date.now
     for (const skewMs of [3_600_000, -3_600_000]) {
-      const clock = Object.assign(new SystemClock(), { wall: () => Date.now() + skewMs })
-      const store = new S3Store(objectStoreSettings(new Map(Object.entries(server.properties))), { environment: {}, clock })
+      t.mock.method(Date, 'now', () => realNow() + skewMs)
+      const warnings = []
+      const log = { write: (_level, _event, message) => warnings.push(message) }
+      const deps = { environment: {}, clock: Object.assign(new SystemClock(), { wall: Date.now }), log }
+      const store = new S3Store(objectStoreSettings(new Map(Object.entries(server.properties))), deps)
       assert.equal(await probeStore(store, 'skewed'), null)
+      assert.match(warnings.join(), skewMs > 0 ? /s ahead of the S3 server/ : /s behind the S3 server/)
+      t.mock.restoreAll()
     }
   })
 }

@@ -2,7 +2,7 @@
 // @alone uses short timeouts
 // The S3 store and its credential sources against scripted servers. Every address is on the loopback.
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -12,7 +12,7 @@ import { keysOf, streamed } from '../../../dist/node/object-store/contract-fixtu
 import { s3AddressOf, stsUrlOf } from '../../../dist/node/object-store/s3-address.js'
 import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
-import { bytes, defaults, error, etag, hang, md5, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
+import { bytes, defaults, error, etag, hang, md5, reply, serve, stored, storeOn, stsDocument } from '../../rig/scripted-s3.mjs'
 
 const directory = temporaryDirectory('s3-faults')
 const hourMs = 3_600_000
@@ -71,6 +71,8 @@ test('each refusal names its cause, and only NoSuchKey means a missing object', 
     [error(403, 'AccessDenied', '<Message>no kms:Decrypt</Message>'), 'access-denied', /enabled KMS key/],
     [reply('<html>', 403), 'access-denied', /a proxy or the server/],
     [reply('<html>', 404), 'unavailable', /HTTP 404/],
+    [reply('', 404), 'unavailable', /no S3 error message \(HTTP 404\)/],
+    [error(404, 'NoSuchKey'), 'no-object', /does not exist/],
     [reply(bytes), 'unavailable', /larger than 2 bytes/],
     [reply('01', 206, { 'content-range': 'bytes 0-1/10' }), 'unavailable', /requested range/],
   ]) {
@@ -84,6 +86,13 @@ test('a web page with status 200 is not a success', async (t) => {
   const { store } = await storeOn(t, [reply('<html></html>')])
   const calls = [store.put('a', bytes), store.put('a', streamed(bytes)), store.list(''), store.delete(['a'])]
   await Promise.all(calls.map((it) => assert.rejects(it, { problem: 'unavailable' })))
+})
+
+test('an empty, truncated or error document with status 200 is not a listing or a deletion', async (t) => {
+  for (const step of [reply(''), reply('<ListBucketResult><Contents>'), reply('<DeleteResult><Error>'), error(200, 'InternalError')]) {
+    const { store } = await storeOn(t, [step])
+    await Promise.all([store.list(''), store.delete(['a'])].map((it) => assert.rejects(it, { problem: 'unavailable' })))
+  }
 })
 
 test('an upload whose response is lost is sent again', async (t) => {
@@ -141,6 +150,7 @@ test('a confirmation may take longer than the stall timeout, but not for ever', 
 
 test("after a refusal, requests are signed with the server's time, and listed times are converted", async (t) => {
   const now = Date.UTC(2030, 0)
+  t.mock.method(Date, 'now', () => now)
   let server
   function respond(response, { headers }) {
     const time = new Date(now + server.skewMs)
@@ -162,6 +172,34 @@ test("after a refusal, requests are signed with the server's time, and listed ti
     assert.equal(requests.length, 1)
   }
   assert.match(warnings.join('\n'), /^This machine's clock is 1200 s behind.*$/)
+})
+
+test("neither a success nor a proxy's page moves the signing time", async (t) => {
+  const date = new Date(0).toUTCString()
+  const { store, requests } = await storeOn(t, [reply('<html>', 403, { date }), reply(bytes, 200, { date })])
+  await assert.rejects(store.get('a'), /a proxy or the server/)
+  for (const key of ['a', 'b']) await store.get(key)
+  for (const { headers } of requests) assert.doesNotMatch(headers['x-amz-date'], /^1970/)
+})
+
+test('requests have only what every compatible server accepts, and any region name', async (t) => {
+  const steps = [stored, stored, reply(bytes), reply('<DeleteResult/>')]
+  const { store, requests } = await storeOn(t, steps, { s3: { region: 'fips-zone_1' } })
+  const large = Buffer.alloc(3_000_000)
+  for (const body of [large, streamed(large)]) await store.put('a b', body)
+  await store.get('a b')
+  await store.delete(['a&b'])
+  assert.deepEqual(
+    requests.map((it) => it.url),
+    ['/b/p/a%20b', '/b/p/a%20b', '/b/p/a%20b', '/b/?delete='],
+  )
+  for (const { headers } of requests) {
+    assert.doesNotMatch(Object.keys(headers).join(), /checksum|expect|encoding/)
+    assert.match(headers.authorization, /\/fips-zone_1\/s3\//)
+  }
+  const { headers, body } = requests[3]
+  assert.match(body, /<Key>p\/a&amp;b<\/Key>/)
+  assert.equal(headers['content-md5'], createHash('md5').update(body).digest('base64'))
 })
 
 test('a cancelled download closes its connection, and is not repeated', async (t) => {
@@ -282,9 +320,7 @@ const services = {
     respond({ body }, issue) {
       assert.equal(new URLSearchParams(body).get('WebIdentityToken'), 'private-token')
       const { Token: SessionToken, ...rest } = issue()
-      return Object.entries({ SessionToken, ...rest })
-        .map(([name, it]) => `<${name}>${it}</${name}>`)
-        .join('')
+      return stsDocument('AssumeRoleWithWebIdentity', { SessionToken, ...rest })
     },
   },
   container: {
@@ -307,6 +343,7 @@ const services = {
 for (const [source, service] of Object.entries(services)) {
   test(`${source} credentials are refreshed early and when refused, and outlast their expiry in an outage`, async (t) => {
     let [now, issued, isDown] = [0, 0, false]
+    t.mock.method(Date, 'now', () => now)
     const clock = { mono: () => now, wall: () => now, after: () => ({ cancel() {} }) }
     const issue = () => ({
       AccessKeyId: 'id',
@@ -330,8 +367,11 @@ for (const [source, service] of Object.entries(services)) {
       requests.map((it) => it.headers['x-amz-security-token']),
       ['t1', 't2', 't2', 't3', 't3'],
     )
-    assert.match(warnings.join('\n'), /^Cannot get S3 credentials .* HTTP 500\. Using the last credentials until S3 refuses them\.$/)
+    assert.match(
+      warnings.join('\n'),
+      /^Cannot get S3 credentials .* (HTTP|status:) 500\. Using the last credentials until S3 refuses them\.$/,
+    )
     steps.push(expired)
-    await assert.rejects(store.get('a'), { problem: 'bad-credentials', message: /responded with HTTP 500\.$/ })
+    await assert.rejects(store.get('a'), { problem: 'bad-credentials', message: /responded with (HTTP|status:) 500\.$/ })
   })
 }

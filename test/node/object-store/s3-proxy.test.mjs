@@ -1,20 +1,18 @@
 // @tier integration
 // The S3 store and its credential sources behind an HTTP proxy. Every server is on the loopback.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { getEventListeners, once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
 import { ConnectionPool } from '../../../dist/node/object-store/connection-pool.js'
 import { streamed } from '../../../dist/node/object-store/contract-fixture.test.js'
 import { proxyFor } from '../../../dist/node/object-store/proxy.js'
 import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { temporaryDirectory } from '../../rig/processes.mjs'
-import { bytes, defaults, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
+import { bytes, hang, readInChild, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
 
 const directory = temporaryDirectory('s3-proxy')
 const authority = new TestAuthority()
@@ -22,6 +20,7 @@ const caLocation = join(directory, 'ca.pem')
 writeFileSync(caLocation, authority.certificate)
 const tls = identityOf('127.0.0.1')
 const basic = `Basic ${btoa('user:hunter2/@')}`
+const established = 'HTTP/1.1 200 OK\r\n\r\n'
 
 function identityOf(host) {
   const { key, certificate } = authority.issue({ subject: 'CN=s3', hosts: [host] })
@@ -29,7 +28,7 @@ function identityOf(host) {
 }
 
 function tunnel(socket, port) {
-  socket.write('HTTP/1.1 200 OK\r\n\r\n')
+  socket.write(established)
   pipeline(socket, connect(port, '127.0.0.1'), socket, () => {})
 }
 
@@ -95,25 +94,24 @@ test("the store's signal retains no tunnel", async (t) => {
 })
 
 test('an https:// proxy gets its password and the requests only if its certificate is trusted', async (t) => {
-  const script = `
-    const { openObjectStore } = await import('${new URL('../../../dist/node/object-store/open.js', import.meta.url).href}')
-    const store = await openObjectStore({ url: 's3://b', s3: JSON.parse(process.argv[1]) })
-    process.stdout.write(await store.get('a'))
-    store.close()`
   for (const serverTls of [tls, undefined]) {
     const proxy = await startProxy(t, [reply(bytes)], tunnel, tls)
     const { store, endpoint } = await storeOn(t, [reply(bytes)], { tls: serverTls, s3: { proxy: proxy.url } })
     await assert.rejects(store.get('a'), /certificate.*through the proxy https:/)
     // Node reads this variable only when it starts.
-    const env = { NODE_EXTRA_CA_CERTS: caLocation }
-    const s3 = JSON.stringify({ ...defaults, endpoint, proxy: proxy.url })
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script, s3], { env })
-    assert.equal(stdout, String(bytes))
+    assert.equal(await readInChild({ endpoint, proxy: proxy.url }, { NODE_EXTRA_CA_CERTS: caLocation }), String(bytes))
     assert.deepEqual(
       proxy.requests.map((it) => it.headers['proxy-authorization']),
       [basic],
     )
   }
+})
+
+test('a tunnel to a server that responds at once needs no retry', async (t) => {
+  const proxy = await startProxy(t, [])
+  const { endpoint } = await serve(t, [reply(bytes, 200, { connection: 'close' })], tls)
+  await readInChild({ endpoint, caLocation, proxy: proxy.url }, {}, { reads: 30 })
+  assert.equal(proxy.requests.length, 30)
 })
 
 test('HTTP is forwarded with the whole URL', async (t) => {
@@ -130,7 +128,9 @@ test('a proxy that refuses, disconnects or hangs is named, without its password'
     { tls, onConnect: (socket) => socket.end('HTTP/1.1 403 hunter2\r\n\r\n'), message: /CONNECT was refused with HTTP 403/ },
     { tls, onConnect: (socket) => socket.end('HTTP/1.1 302 hunter2\r\nLocation: /login\r\n\r\n'), message: /CONNECT.* 302/ },
     { tls, onConnect: (socket) => socket.end(), message: /ended/ },
-    { tls, onConnect: () => {}, stallTimeoutMs: 50, message: /timed out|no complete response/ },
+    { tls, onConnect: hang, stallTimeoutMs: 50, message: /timed out|no complete response/ },
+    { tls, onConnect: (socket) => socket.write(established), stallTimeoutMs: 50, message: /timed out|no complete response/ },
+    { tls, onConnect: (socket) => socket.once('data', () => socket.end()).write(established), message: /disconnected/ },
   ]
   for (const { onConnect, message, ...options } of faults) {
     const proxy = await startProxy(t, [reply('hunter2', 407)], onConnect)
@@ -170,8 +170,11 @@ test('STS uses the proxy, and the container and instance services never do', asy
     AWS_CONTAINER_CREDENTIALS_FULL_URI: endpoint,
     AWS_EC2_METADATA_SERVICE_ENDPOINT: endpoint,
   }
-  for (const [source, message] of Object.entries({ 'web-identity': /HTTP 403/, container: /HTTP 404/, instance: /HTTP 404/ })) {
+  for (const [source, message] of Object.entries({ 'web-identity': /HTTP 403/, container: /status: 404/, instance: /HTTP 404/ })) {
     const { store } = await storeOn(t, [], { environment, s3: { proxy: proxy.url, credentials: { source } } })
     await assert.rejects(store.get('a'), message)
+    // This variable also makes Node's global agent use the proxy.
+    const variables = { ...environment, NODE_USE_ENV_PROXY: '1', HTTP_PROXY: proxy.url }
+    await assert.rejects(readInChild({ endpoint, credentials: { source } }, variables), message)
   }
 })

@@ -196,7 +196,7 @@ function testTieredTopic(kind) {
     const ends = await offsetsAt(cluster, topic, positions.end)
     await until('the bucket has the group', async () => {
       const key = (await s3.keys(`${cluster.clusterId}/`)).find((it) => it.endsWith('topic.json'))
-      return (await (await fetch(s3.downloadUrl(key))).text()).includes('billing')
+      return (await (await fetch(await s3.downloadUrl(key))).text()).includes('billing')
     })
     await producer('close')
     for (const node of cluster.nodes) node.kill('SIGKILL')
@@ -245,7 +245,7 @@ function testTieredTopic(kind) {
     await waitOnlyRemote(cluster, lost)
     const keys = (await segmentObjects(cluster.clusterId)).filter((key) => key.endsWith('.log'))
     assert.notDeepEqual(keys, [])
-    for (const key of keys) assert.ok((await s3.request('DELETE', new URL(s3.downloadUrl(key)).pathname)).ok)
+    for (const key of keys) assert.ok((await s3.request('DELETE', new URL(await s3.downloadUrl(key)).pathname)).ok)
     await cli().ok(`produce ${lost}`, { input: 'second\n' })
     const python = new CommandProcess(pythonProgram('transactions.py', 'confluent-kafka', cluster.bootstrap))
     t.after(() => python.stop())

@@ -269,7 +269,7 @@ broker:
   odradek.remote.scrub.interval.ms: {"pattern":"[+-]?\\d+","min":1,"isLong":true,"expected":"an integer of at least 1"}
   odradek.remote.storage.s3.access.key.id: {}
   odradek.remote.storage.s3.ca.location: {}
-  odradek.remote.storage.s3.credentials: {"pattern":"(keys|environment|web-identity|container|instance)","expected":"one of keys, environment, web-identity, container, instance"}
+  odradek.remote.storage.s3.credentials: {"pattern":"(keys|environment|profile|web-identity|container|instance)","expected":"one of keys, environment, profile, web-identity, container, instance"}
   odradek.remote.storage.s3.endpoint: {}
   odradek.remote.storage.s3.path.style.access: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.remote.storage.s3.proxy: {}
