@@ -21,6 +21,7 @@ interface ZlibInternals {
   /** After a write: the unused output bytes, then the unread input bytes. */
   readonly _writeState: readonly [number, number]
   reset(): void
+  close(): void
 }
 
 export type SteppedCodec = 'gzip' | 'zstd'
@@ -79,10 +80,15 @@ class StepDecoder {
     return output.length - state[0]
   }
 
-  /** Prepares for a new stream, also after an error. */
+  /** Prepares for new deflate data, also after an error. Node documents no reset for zstd, whose next frame needs none. */
   reset(): void {
     this.error = null
     this.stream.reset()
+  }
+
+  /** Frees the decoder's memory. */
+  close(): void {
+    this.stream.close()
   }
 }
 
@@ -100,8 +106,7 @@ export function createStepDecoder(codec: SteppedCodec): StepDecoder {
 
 function passesTrial(codec: SteppedCodec): boolean {
   try {
-    const decoder = new StepDecoder(codec)
-    return reportsErrors(decoder) && decodesInSteps(decoder, formats[codec].compress)
+    return reportsErrors(new StepDecoder(codec)) && decodesInSteps(new StepDecoder(codec), formats[codec].compress)
   } catch {
     return false
   }
@@ -124,7 +129,6 @@ function decodesInSteps(decoder: StepDecoder, compress: (bytes: Buffer) => Buffe
   const output = Buffer.alloc(64)
   const parts: Buffer[] = []
   let at = 0
-  decoder.reset()
   for (const to of [1, packed.length, packed.length]) {
     parts.push(Buffer.from(output.subarray(0, decoder.decode(packed, at, to, output))))
     at += decoder.consumedBytes

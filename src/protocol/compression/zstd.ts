@@ -18,6 +18,8 @@ const firstOutputStepBytes = 16_384
 /** A compressed byte counts as this much work, because blocks can rebuild their entropy tables without producing output. */
 const inputWeight = 4
 const compressWeight = 4
+/** A decoder keeps its window, of which it has touched no more than it has produced. After more output than this, it is not reused. */
+const reusedOutputBytesMax = 8_388_608
 
 /** Shared by all decompressions: its content is copied out before the next yield. */
 let scratch: Buffer | undefined
@@ -41,26 +43,23 @@ export function* zstdDecompress(bytes: Buffer, out: Output, budget: WorkBudget, 
   } catch (error) {
     if (strict || at === 0 || !(error instanceof MalformedError)) throw error
   } finally {
-    idleDecoder = decoder
+    const isBetweenFrames = at === bytes.length
+    if (isBetweenFrames && out.length <= reusedOutputBytesMax) idleDecoder = decoder
+    else decoder.close()
   }
 }
 
 function* decodeFrame(decoder: StepDecoder, frame: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
   const wholeChunk = (scratch ??= Buffer.allocUnsafeSlow(outputStepBytes))
   let chunk = wholeChunk.subarray(0, firstOutputStepBytes)
-  try {
-    // libzstd leaves a frame's last byte unread until it has returned all output, but a truncated frame has no such byte.
-    for (let at = 0, isFull = false; at < frame.length || isFull; chunk = wholeChunk) {
-      const produced = decoder.decode(frame, at, Math.min(frame.length, at + inputStepBytes), chunk)
-      if (produced === 0 && decoder.consumedBytes === 0 && at < frame.length) throw new MalformedError('zstd: the frame ends too early')
-      at += decoder.consumedBytes
-      isFull = produced === chunk.length
-      out.append(chunk, 0, produced)
-      if (budget.spend(callCostBytes + inputWeight * decoder.consumedBytes + produced)) yield
-    }
-  } finally {
-    // This also frees the window, which can take 128 MiB.
-    decoder.reset()
+  // libzstd leaves a frame's last byte unread until it has returned all output, but a truncated frame has no such byte.
+  for (let at = 0, isFull = false; at < frame.length || isFull; chunk = wholeChunk) {
+    const produced = decoder.decode(frame, at, Math.min(frame.length, at + inputStepBytes), chunk)
+    if (produced === 0 && decoder.consumedBytes === 0 && at < frame.length) throw new MalformedError('zstd: the frame ends too early')
+    at += decoder.consumedBytes
+    isFull = produced === chunk.length
+    out.append(chunk, 0, produced)
+    if (budget.spend(callCostBytes + inputWeight * decoder.consumedBytes + produced)) yield
   }
 }
 
