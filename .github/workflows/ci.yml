@@ -37,6 +37,9 @@ jobs:
       - name: Let root use the runner's checkout
         run: |
           chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
