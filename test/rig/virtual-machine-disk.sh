@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# virtual-machine-disk.sh DIRECTORY: builds `disk`, `kernel` and `initrd` of Debian 12 with systemd, sshd, sudo and Node 26.
+# virtual-machine-disk.sh DIRECTORY NODE: builds `disk`, `kernel` and `initrd` of Debian 12 with systemd, sshd, sudo and that binary of Node.
 # Docker and containerd are installed but disabled. Needs root and a mount namespace of its own.
 set -euo pipefail
 umask 022
@@ -8,10 +8,7 @@ root=$directory/root
 mkdir "$root"
 mount -t tmpfs -o mode=755 tmpfs "$root"
 debootstrap --variant=minbase bookworm "$root"
-# OpenSSL stores its prefix, and Node exits if the service may not read that path.
-micromamba create --yes --quiet --always-copy --prefix "$root/opt/node" --relocate-prefix /opt/node \
-  --override-channels --channel conda-forge nodejs=26
-ln -s /opt/node/bin/node "$root/usr/local/bin/node"
+install "$2" "$root/usr/local/bin/node"
 
 mount -t proc proc "$root/proc"
 printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
@@ -21,7 +18,7 @@ cp -r /etc/apt/apt.conf.d/. "$root/etc/apt/apt.conf.d/"
 DEBIAN_FRONTEND=noninteractive TMPDIR=/tmp chroot "$root" sh -ec '
   apt-get update
   apt-get install -y --no-install-recommends systemd-sysv dbus udev kmod zstd linux-image-cloud-amd64 openssh-server sudo iproute2 procps \
-    curl docker.io docker-compose containerd containernetworking-plugins iptables conntrack apparmor
+    libatomic1 curl docker.io docker-compose containerd containernetworking-plugins iptables conntrack apparmor
   apt-get clean
   useradd --create-home --no-user-group --shell /bin/bash operator
   echo "operator ALL=(ALL) NOPASSWD: ALL" > /etc/sudoers.d/operator

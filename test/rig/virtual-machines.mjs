@@ -53,10 +53,13 @@ export const withClockRate = (rate) => ['env', `LD_PRELOAD=${libfaketime}`, `FAK
 
 /** The directory of the disk and its kernel. The first call after a change of the script builds them, which takes minutes. */
 function baseImage() {
-  const directory = join(cache, `virtual-machine-${createHash('sha256').update(readFileSync(diskScript)).digest('hex').slice(0, 12)}`)
-  const build = '[ -e "$0" ] || { rm -rf "$0.new"; mkdir "$0.new"; unshare --mount "$1" "$0.new"; mv "$0.new" "$0"; }'
+  const directory = join(
+    cache,
+    `virtual-machine-${createHash('sha256').update(readFileSync(diskScript)).update(process.version).digest('hex').slice(0, 12)}`,
+  )
+  const build = '[ -e "$0" ] || { rm -rf "$0.new"; mkdir "$0.new"; unshare --mount "$1" "$0.new" "$2"; mv "$0.new" "$0"; }'
   mkdirSync(cache, { recursive: true })
-  runOrThrow('flock', [`${directory}.lock`, 'sh', '-ec', build, directory, diskScript], { maxBuffer: Infinity })
+  runOrThrow('flock', [`${directory}.lock`, 'sh', '-ec', build, directory, diskScript, process.execPath], { maxBuffer: Infinity })
   return directory
 }
 
