@@ -17,8 +17,7 @@ import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { integerParser, listOption, parseDeclaredTopics } from './option-parsers.ts'
 import type { FormatFlags } from './storage-command.ts'
 import { useBriefHelp } from './brief-help.ts'
-import type { AllowLoss } from '../admin/loss/consent.ts'
-import { allowLossOption, anyLossOption } from './cluster/command.ts'
+import { allowLossOption } from './cluster/command.ts'
 
 /**
  * Declares every command. Actions import their code lazily, so `odradek --help` does not load the broker.
@@ -211,9 +210,8 @@ function addStorageCommands(program: Command): void {
     .argument('[directory...]', 'log directories, instead of --config')
     .option('-c, --config <server.properties>', "the node's configuration file")
     .addOption(allowLossOption('journal:records lets the node start although its journal is missing or cannot be replayed'))
-    .addOption(anyLossOption('--accept-data-loss'))
     .action(
-      async (directories: readonly string[], options: { readonly config?: string; readonly allowLoss?: AllowLoss }, command: Command) => {
+      async (directories: readonly string[], options: { readonly config?: string; readonly allowLoss?: readonly string[] | undefined }, command: Command) => {
         if ((options.config === undefined) === (directories.length === 0)) command.error('error: name either log directories or --config')
         const { replayJournal } = await import('./storage-command.ts')
         await replayJournal(options.config, directories, options.allowLoss)

@@ -9,7 +9,7 @@ import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
 import { describeStorage, formatStorage } from '../node/storage-format.ts'
-import { type AllowLoss, consentOf, decideConsent } from '../admin/loss/consent.ts'
+import { consentOf, decideConsent } from '../admin/loss/consent.ts'
 import { journalLossName } from '../log/journal/replay.ts'
 
 export interface FormatFlags {
@@ -101,7 +101,7 @@ export function downgrade(configFile: string, features: readonly string[]): void
 }
 
 /** Completes the segments of a node that stopped uncleanly, so that Kafka and earlier releases can open its directories. */
-export async function replayJournal(configFile: string | undefined, directories: readonly string[], allowLoss: AllowLoss): Promise<void> {
+export async function replayJournal(configFile: string | undefined, directories: readonly string[], allowLoss: readonly string[] | undefined): Promise<void> {
   const acceptsLoss = decideConsent(consentOf(allowLoss), [{ subject: journalLossName }]).refused.length === 0
   try {
     const log = logLinesFromEnvironment()

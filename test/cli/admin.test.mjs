@@ -189,10 +189,10 @@ test('a user is created, listed and deleted', async () => {
 })
 
 test('connections are listed, and so is the release of each node', async () => {
-  const { entries, failures } = await cli.json('connection list --client-id odradek-admin --address 127.0.0.1')
+  const { entries, failures } = await cli.json('cluster connection list --client-id odradek-admin --address 127.0.0.1')
   assert.deepEqual([entries[0].user, entries[0].softwareName, failures], ['ANONYMOUS', 'odradek', []])
-  assert.match(await cli.ok('connection list --each'), /^ANONYMOUS +- +odradek-admin +odradek\/\S+ +127\.0\.0\.1:\d+ /m)
-  await fails('connection list --address example', 64, /not an IP address/)
+  assert.match(await cli.ok('cluster connection list --each'), /^ANONYMOUS +- +odradek-admin +odradek\/\S+ +127\.0\.0\.1:\d+ /m)
+  await fails('cluster connection list --address example', 64, /not an IP address/)
   for (const { release } of await cli.json('node list')) assert.equal(release, entries[0].softwareVersion)
 })
 

@@ -30,7 +30,7 @@ test('the certificates of a running cluster', async (t) => {
   const run = (line, status) => outputOf(runCli([...line.split(' '), '--command-config', join(cluster, 'admin/client.properties')]), status)
   const renew = (...args) => outputOf(runCli(['tls', 'renew', '--cluster', cluster, ...args]))
   const install = () => outputOf(spawnCli(['node', 'install', join(cluster, '127.0.0.1'), '--prefix', host]))
-  await outputOf(spawnCli(['init', '--hosts=127.0.0.1', '--plain-user=ops', '--out', cluster, ...portOptions]))
+  await outputOf(spawnCli(['deploy', 'init', '--hosts=127.0.0.1', '--plain-user=ops', '--out', cluster, ...portOptions]))
   cpSync(cluster, copy, { recursive: true })
   assert.match(await renew(), /Renewing without a check/)
   await install()

@@ -26,8 +26,7 @@ async function assertEnds(words, expected, pattern) {
 }
 
 async function assertDeployEnds(flags, expected, pattern) {
-  for (const command of ['deploy', 'apply'])
-    for (const mode of ['--yes', '--dry-run']) await assertEnds([command, '--cluster', cluster, mode, ...flags], expected, pattern)
+  for (const mode of ['--yes', '--dry-run']) await assertEnds(['deploy', '--cluster', cluster, mode, ...flags], expected, pattern)
 }
 
 /** Edits cluster.json until the end of the test. */

@@ -64,29 +64,29 @@ async function producer(name) {
   }
 }
 
-const abortAtStart = (topic, partition) => `transaction abort --topic ${topic} -p ${partition} --start-offset 0`
+const abortAtStart = (topic, partition) => `cluster transaction abort --topic ${topic} -p ${partition} --start-offset 0`
 const openIn = async (topic) =>
-  (await cli.json(`transaction producers --topic ${topic}`)).filter((it) => it.startOffset !== null).map((it) => it.partition)
+  (await cli.json(`cluster transaction producers --topic ${topic}`)).filter((it) => it.startOffset !== null).map((it) => it.partition)
 const committedIn = (topic) => cli.ok(`consume ${topic} -e --isolation-level read_committed`)
 const producerFenced = 90
 
 test('feature levels change only when confirmed, and only in the named direction', async () => {
-  const level = async () => (await cli.json('feature list')).find((it) => it.name === 'group.version').level
-  assert.match(await cli.ok('feature downgrade -f group.version=0 --dry-run'), /group.version +1 +0\nWould downgrade 1 feature/)
-  await fails('feature downgrade -f group.version=0', 64, /pass --yes/)
-  await fails('feature upgrade -f group.version=0 -y', 64, /it is at level 1/)
-  await fails('feature upgrade -f group.version=9 -y', 1, /INVALID_UPDATE_VERSION/)
-  await fails('feature upgrade -f grop.version=1 -y', 64, /no feature grop/)
-  await fails('feature upgrade -r 4.0 -y', 64, /Cannot upgrade metadata.version/)
-  await fails('feature downgrade -r 3.5 -y', 1, /INVALID_UPDATE_VERSION/)
-  await fails('feature downgrade -y', 64, /Pass --feature/)
+  const level = async () => (await cli.json('cluster feature list')).find((it) => it.name === 'group.version').level
+  assert.match(await cli.ok('cluster feature downgrade -f group.version=0 --dry-run'), /group.version +1 +0\nWould downgrade 1 feature/)
+  await fails('cluster feature downgrade -f group.version=0', 64, /pass --yes/)
+  await fails('cluster feature upgrade -f group.version=0 -y', 64, /it is at level 1/)
+  await fails('cluster feature upgrade -f group.version=9 -y', 1, /INVALID_UPDATE_VERSION/)
+  await fails('cluster feature upgrade -f grop.version=1 -y', 64, /no feature grop/)
+  await fails('cluster feature upgrade -r 4.0 -y', 64, /Cannot upgrade metadata.version/)
+  await fails('cluster feature downgrade -r 3.5 -y', 1, /INVALID_UPDATE_VERSION/)
+  await fails('cluster feature downgrade -y', 64, /Pass --feature/)
   assert.equal(await level(), 1)
-  for (const upgrade of ['feature upgrade -y', 'feature upgrade -r 4.4 -y']) {
-    await cli.ok('feature downgrade -f group.version=0 -y')
+  for (const upgrade of ['cluster feature upgrade -y', 'cluster feature upgrade -r 4.4 -y']) {
+    await cli.ok('cluster feature downgrade -f group.version=0 -y')
     assert.equal(await level(), 0)
     assert.deepEqual(await cli.json(upgrade), { changes: [{ name: 'group.version', from: 0, to: 1 }], applied: true })
   }
-  assert.match(await cli.ok('feature upgrade'), /already/)
+  assert.match(await cli.ok('cluster feature upgrade'), /already/)
 })
 
 test('quotas are set, filtered and deleted', async () => {
@@ -142,27 +142,27 @@ test('a transaction that its coordinator owns is aborted only as a whole, also i
   const owned = await producer('owned')
   await owned.add(0, 1)
   for (const partition of [0, 1]) await owned.write(partition)
-  assert.match(await cli.ok('transaction list --state Ongoing'), /^owned +Ongoing/m)
-  assert.match(await cli.ok('transaction describe owned'), /^Partitions +owned-0,owned-1$/m)
-  assert.deepEqual(await cli.json('transaction find-hanging'), [])
+  assert.match(await cli.ok('cluster transaction list --state Ongoing'), /^owned +Ongoing/m)
+  assert.match(await cli.ok('cluster transaction describe owned'), /^Partitions +owned-0,owned-1$/m)
+  assert.deepEqual(await cli.json('cluster transaction find-hanging'), [])
   await fails(`${abortAtStart('owned', 0)} -y --force`, 1, /still owns/)
 
   const acl = '--allow-principal User:other --transactional-id own --resource-pattern-type prefixed'
-  const untilListed = (count) => until('the ACLs apply', async () => (await cli.json('transaction list')).length === count)
+  const untilListed = (count) => until('the ACLs apply', async () => (await cli.json('cluster transaction list')).length === count)
   await cli.ok(`acl create ${acl}`)
   await untilListed(0)
   await fails(`${abortAtStart('owned', 0)} -y --force`, 1, /may not describe every transactional id/)
   await cli.ok(`acl delete ${acl} -y`)
   await untilListed(1)
 
-  await fails('transaction abort owned', 64, /pass --yes/)
-  await fails('transaction abort owned -p 0 -y', 64, /either/)
-  await fails('transaction abort missing -y', 1, /TRANSACTIONAL_ID_NOT_FOUND/)
-  assert.equal((await cli.json('transaction abort owned --dry-run')).loss.records, 2)
+  await fails('cluster transaction abort owned', 64, /pass --yes/)
+  await fails('cluster transaction abort owned -p 0 -y', 64, /either/)
+  await fails('cluster transaction abort missing -y', 1, /TRANSACTIONAL_ID_NOT_FOUND/)
+  assert.equal((await cli.json('cluster transaction abort owned --dry-run')).loss.records, 2)
   assert.deepEqual(await openIn('owned'), [0, 1])
-  await cli.ok('transaction abort owned -y')
+  await cli.ok('cluster transaction abort owned -y')
   assert.deepEqual([await openIn('owned'), await owned.commit(), await committedIn('owned')], [[], producerFenced, ''])
-  assert.equal((await cli.json('transaction abort owned')).aborted, false)
+  assert.equal((await cli.json('cluster transaction abort owned')).aborted, false)
 })
 
 test('records that may belong to a commit are aborted only with --force, which fences their producer', async () => {
@@ -171,8 +171,8 @@ test('records that may belong to a commit are aborted only with --force, which f
   for (const partition of [0, 1]) await late.write(partition)
   await fails(`${abortAtStart('late', 1)} -y --force`, 1, /still owns/)
   assert.equal(await late.commit(), 0)
-  await until('the commit is complete', async () => (await cli.json('transaction describe late')).state === 'CompleteCommit')
-  assert.match(await cli.ok('transaction find-hanging'), /ID\nlate +1 +\d+ +0 +0 .* late\n$/)
+  await until('the commit is complete', async () => (await cli.json('cluster transaction describe late')).state === 'CompleteCommit')
+  assert.match(await cli.ok('cluster transaction find-hanging'), /ID\nlate +1 +\d+ +0 +0 .* late\n$/)
   await fails(`${abortAtStart('late', 1)} -y`, 1, /is committed/)
   await cli.ok(`${abortAtStart('late', 1)} -y --force`)
   assert.deepEqual([await openIn('late'), await late.commit(), await committedIn('late')], [[], producerFenced, 'in 0\n'])

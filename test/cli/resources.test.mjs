@@ -47,7 +47,7 @@ test('--yes does not accept lost records', async () => {
   const text = 'topics: { old: { absent: true }, new: {} }'
   await ends(apply(text, '--yes'), 1, /2 records[^]*1 to create, 1 to delete[^]*--allow-loss=old .*Nothing was changed/)
   for (const flag of ['--allow-loss=new', '--allow-loss=']) await ends(apply(text, `--yes ${flag}`), 1, /--allow-loss=old /)
-  await ends(apply(text, '--dry-run --allow-loss'), 0, /2 records[^]*Warning: --allow-loss without names.*--allow-loss=old instead/)
+  await ends(apply(text, '--dry-run --allow-loss'), 64, /'--allow-loss <name,…>' argument missing|Expected names/)
   const { changes } = await cli.json('apply -f - --yes --allow-loss=old', { input: text })
   assert.deepEqual(
     changes.map((it) => [it.action, it.name, it.loss?.records]),

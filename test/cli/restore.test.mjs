@@ -13,7 +13,7 @@ import { temporaryDirectory, until } from '../rig/processes.mjs'
 
 const store = temporaryDirectory('store')
 const url = pathToFileURL(store).href
-const restore = `restore --from ${url}`
+const restore = `tiering restore --from ${url}`
 const objects = (pattern, root = store) =>
   readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((it) => pattern.test(it))
@@ -71,7 +71,7 @@ test('--store-config names mistakes in the keys that it uses', async () => {
   const file = join(temporaryDirectory('config'), 'server.properties')
   const withLines = (...lines) => {
     writeFileSync(file, lines.join('\n'))
-    return `restore --dry-run --store-config ${file}`
+    return `tiering restore --dry-run --store-config ${file}`
   }
   const key = 'odradek.remote.storage'
   await cli.ok(withLines(`${key}.url=${url}`, 'log.dirs=C:\\users'))
@@ -83,7 +83,7 @@ test('--store-config names mistakes in the keys that it uses', async () => {
 
 test('--offsets-only commits the stored offset of a group that has none, and can be repeated', async () => {
   const own = temporaryDirectory('store')
-  const command = `restore --offsets-only --from ${pathToFileURL(own).href}`
+  const command = `tiering restore --offsets-only --from ${pathToFileURL(own).href}`
   const live = temporaryDirectory('store')
   const same = await start({
     'remote.log.storage.system.enable': 'true',
@@ -141,5 +141,5 @@ test('a restore continues once it has the documented ACLs', async () => {
 test('a restore needs Alter on the cluster', async () => {
   await cli.ok('topic delete damaged')
   await cli.ok('acl create --deny-principal User:ANONYMOUS --cluster --operation Alter')
-  await fails(`${restore} damaged --yes --allow-data-loss`, 1, /create topic damaged.*authoriz/i)
+  await fails(`${restore} damaged --yes --allow-loss=incomplete:damaged`, 1, /create topic damaged.*authoriz/i)
 })

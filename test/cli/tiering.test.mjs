@@ -54,7 +54,7 @@ test('health names the conflict after a rollback, and an operator takes over and
   assert.match(await cli.ok('tiering take-over --yes'), /^No other history/)
   await waitOnlyRemote(cluster, 'events')
   await untilHealth(2, new RegExp(histories[0]))
-  assert.match((await cli.run(`restore --from ${url} --history x`)).stderr, new RegExp(`no history x.*${histories[0]}`))
+  assert.match((await cli.run(`tiering restore --from ${url} --history x`)).stderr, new RegExp(`no history x.*${histories[0]}`))
   assert.match((await cli.run('tiering discard other --yes')).stderr, /no tiered topic other/)
   const discarded = await cli.json('tiering discard --yes')
   assert.deepEqual([discarded.histories, discarded.loss.records], [histories, 1])

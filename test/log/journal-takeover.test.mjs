@@ -114,5 +114,5 @@ test("a topic's name does not accept the loss of the journal, and the released f
   const { status, stderr } = replay(node, `--allow-loss=${topic}`)
   assert.notEqual(status, 0)
   assert.match(stderr, /--allow-loss=journal:records/)
-  assert.match(replay(node, '--accept-data-loss').stdout, /may lack acknowledged records/)
+  assert.match(replay(node, '--allow-loss=journal:records').stdout, /may lack acknowledged records/)
 })

@@ -11,7 +11,7 @@ import { spawnBound } from './processes.mjs'
 
 const load = (name) => import(pathToFileURL(join(dist, name)).href)
 const { addClusterCommands } = await load('cli/cluster/commands.js')
-const { currentLine } = await load('cli/released-lines.js')
+const { withSharedOptionsLast } = await load('cli/cluster/command.js')
 const { addDeployCommand } = await load('cli/deploy/apply/command.js')
 const usageStatus = 64
 
@@ -48,7 +48,7 @@ export async function runCli(args, { input = '', isTTY = false, signal, env = {}
   addDeployCommand(program, terminal)
   addClusterCommands(program, terminal)
   try {
-    await program.parseAsync(currentLine(program, args), { from: 'user' })
+    await program.parseAsync(withSharedOptionsLast(args), { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
     status = error.exitCode === 0 ? 0 : usageStatus

@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { AllowLoss } from '../../admin/loss/consent.ts'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
@@ -18,7 +17,7 @@ export interface ClusterFlags {
   readonly output: string
   readonly timeout: Millis
   readonly yes?: boolean
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
 }
 
 /**
@@ -129,15 +128,10 @@ export function yesOption(): Option {
 /** For commands that call `confirmLoss` or `checkConsent`. The value is required, because an optional one would swallow an argument. */
 export function allowLossOption(description = 'stop if any other topic or queue would lose records'): Option {
   return new Option('--allow-loss <name,…>', description).argParser((text, before: readonly string[] | undefined) => {
-    // Commander takes the next word even if it is an option, such as --dry-run or -y.
-    if (/^-(?:-|[a-z]$)/.test(text)) throw new InvalidArgumentError('Expected names, such as --allow-loss=orders,payments.')
+    // Commander takes the next word even if it is an option, such as --dry-run or -bhost:9092.
+    if (text.startsWith('-')) throw new InvalidArgumentError('Expected names, such as --allow-loss=orders,payments.')
     return [...(before ?? []), ...text.split(',').flatMap((it) => it.trim() || [])]
   })
-}
-
-/** A released spelling without names. It accepts the losses that the run shows, unless --allow-loss names some. */
-export function anyLossOption(flag: '--allow-any-loss' | '--allow-data-loss' | '--accept-data-loss'): Option {
-  return new Option(flag).implies({ allowLoss: true }).hideHelp()
 }
 
 export function dryRunOption(): Option {

@@ -1,7 +1,6 @@
 import { type Command as TabCommand, type Complete, RootCommand, script, ShellCompDirective } from '@bomb.sh/tab'
 import { Command } from 'commander'
 import type { Millis } from '../../base/units.ts'
-import { renamed } from '../released-lines.ts'
 import { type ClusterFlags, clusterCommand, withSharedOptionsLast } from './command.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -47,7 +46,7 @@ export function printScript(shell: string, terminal: Terminal): void {
 
 /** The last word is the one to complete. */
 export async function printCandidates(program: Command, words: readonly string[], terminal: Terminal): Promise<void> {
-  const typed = currentWords(withSharedOptionsLast(words.slice(0, -1)), words.at(-1) ?? '')
+  const typed = withDefaultSubcommand(withSharedOptionsLast(words.slice(0, -1)), words.at(-1) ?? '')
   const print = (names: readonly string[] | null): void => {
     const root = new RootCommand()
     root.optionLookupMode = 'local'
@@ -63,10 +62,9 @@ export async function printCandidates(program: Command, words: readonly string[]
   }
 }
 
-/** A released name is never offered, but completes like today's. The options after `deploy` are those of its default subcommand. */
-function currentWords(typed: readonly string[], last: string): readonly string[] {
-  if (typed[0] === 'deploy' && (typed[1] ?? last).startsWith('-')) return typed.toSpliced(1, 0, 'run')
-  return renamed(typed) ?? typed
+/** The options after `deploy` are those of its default subcommand. */
+function withDefaultSubcommand(typed: readonly string[], last: string): readonly string[] {
+  return typed[0] === 'deploy' && (typed[1] ?? last).startsWith('-') ? typed.toSpliced(1, 0, 'run') : typed
 }
 
 function declare(root: RootCommand, target: TabCommand, command: Command, names: readonly string[] | null): void {

@@ -1,7 +1,6 @@
 // The one way in which a command reports the records that it destroys, and asks (decision 0162).
 import { abbreviated } from '../../admin/abbreviated.ts'
 import {
-  type AllowLoss,
   allowLossFlag,
   consentOf,
   decideConsent,
@@ -75,7 +74,7 @@ function byTopic(loss: RecordLoss): NamedLoss[] {
 }
 
 interface ConsentOptions {
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
   /** A dry run only prints the refusal. */
   readonly dryRun?: boolean | undefined
   /** The last sentence of a refusal. */
@@ -85,11 +84,7 @@ interface ConsentOptions {
 /** For the plan of a job, whose flags tend to stay. Throws unless the consent covers all losses, and warns of a consent that is too wide. */
 export function checkConsent(context: Context, losses: readonly NamedLoss[], options: ConsentOptions): void {
   const verdict = decideConsent(consentOf(options.allowLoss), losses)
-  const { needed, unused } = verdict
-  if (options.allowLoss === true) {
-    const advice = needed.length === 0 ? 'This run does not need it.' : `Pass ${allowLossFlag(needed)} instead.`
-    context.note(`Warning: --allow-loss without names accepts every loss of a plan. ${advice}`)
-  }
+  const { unused } = verdict
   if (unused.length > 0) context.note(`Warning: this run does not need ${allowLossFlag(unused)}. Remove that, or it accepts a later loss.`)
   refuseUnnamed(context, verdict, options)
 }

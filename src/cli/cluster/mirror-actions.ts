@@ -1,4 +1,3 @@
-import type { AllowLoss } from '../../admin/loss/consent.ts'
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { redirectText } from '../../admin/health/mirror-findings.ts'
 import { truncationLoss, unkeptLoss } from '../../admin/loss/other-losses.ts'
@@ -38,7 +37,7 @@ export interface MirrorFlags {
   readonly partitions?: boolean
   readonly sourceStopped?: boolean
   readonly redirect?: boolean
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
   readonly maxPause?: Millis
   readonly fenceSource?: boolean
   readonly truncate?: boolean

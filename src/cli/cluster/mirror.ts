@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { addressOf } from '../../base/address.ts'
 import { listOption, parseDuration, parseRate } from '../option-parsers.ts'
-import { allowLossOption, anyLossOption, clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
+import { allowLossOption, clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
 import type { MirrorFlags } from './mirror-actions.ts'
 
 const actions = () => import('./mirror-actions.ts')
@@ -81,7 +81,6 @@ export function addMirrorCommands(program: Command, run: Run): void {
     new Option('--source-stopped', "confirm that the source's producers are stopped; required for Apache Kafka"),
     new Option('--redirect', 'have the source send its running clients to this cluster').conflicts(['topic', 'sourceStopped']),
     allowLossOption('switch despite the losses that the check names, such as incomplete:orders or skipped:groups'),
-    anyLossOption('--allow-data-loss'),
     new Option('--max-pause <duration>', 'cancel if writes stop for longer (default: 10s, plus 2ms per partition)')
       .argParser(parseDuration)
       .conflicts('sourceStopped'),

@@ -1,5 +1,4 @@
 // Runs `odradek apply`: loads the files, plans, prints the plan, checks the consent and executes.
-import type { AllowLoss } from '../../admin/loss/consent.ts'
 import { executePlan, namedLosses, planResources, type ResourcePlan } from '../../admin/resources/apply.ts'
 import type { Resources } from '../../admin/resources/declared.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -16,7 +15,7 @@ import { printPlan } from './resource-plan.ts'
 interface FileFlags extends SourceFlags {
   readonly cluster?: string | undefined
   readonly exitCode?: boolean
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
   readonly allowDowntime?: boolean
   readonly resetPasswords?: boolean
   readonly skipPasswords?: boolean

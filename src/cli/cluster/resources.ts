@@ -1,7 +1,7 @@
 // Declares `odradek apply -f` and `odradek export`.
 import { type Command, Option } from 'commander'
 import { listOption } from '../option-parsers.ts'
-import { allowLossOption, anyLossOption, clusterCommand, dryRunOption, maybeUseClientConfig, type Run, yesOption } from './command.ts'
+import { allowLossOption, clusterCommand, dryRunOption, maybeUseClientConfig, type Run, yesOption } from './command.ts'
 import type { Context } from './context.ts'
 import type { ApplyInput } from './resource-actions.ts'
 
@@ -17,7 +17,6 @@ export function addApplyCommand(program: Command, run: Run): void {
     .option('--reset-passwords', 'also set the passwords that cannot be compared with the present ones')
     .addOption(new Option('--skip-passwords', 'do not read, compare or set passwords').conflicts('resetPasswords'))
     .addOption(allowLossOption('let these topics and queues lose records; a refusal prints the names'))
-    .addOption(anyLossOption('--allow-any-loss'))
     .option('--allow-downtime', 'apply settings although they stop writes with acks=all')
     .addOption(dryRunOption())
     .option('--exit-code', 'with --dry-run, exit with status 2 if the cluster differs from the file')

@@ -1,4 +1,4 @@
-import { type AllowLoss, allowLossFlag } from '../../admin/loss/consent.ts'
+import { allowLossFlag } from '../../admin/loss/consent.ts'
 import { checkNoRefusal } from '../../admin/restore-engine/findings.ts'
 import { planLostOffsets } from '../../admin/bucket-restore/lost-offsets.ts'
 import { type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
@@ -18,7 +18,7 @@ import type { StoreFlags } from './store-config.ts'
 export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'>, StoreFlags {
   readonly config?: readonly string[]
   readonly throttle?: number
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
   readonly offsetsOnly?: boolean
   readonly group?: readonly string[]
   readonly dryRun: boolean

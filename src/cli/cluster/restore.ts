@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { ranges } from '../../client/arguments/values.ts'
 import { integerParser, listOption, parseRate, parseSize } from '../option-parsers.ts'
-import { allowLossOption, anyLossOption, clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import { allowLossOption, clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import type { BucketRestoreFlags } from './restore-action.ts'
 
 /** The options that a restore from a backup has too. */
@@ -41,7 +41,6 @@ export function addRestoreCommand(tiering: Command, run: Run): void {
       integerParser(0, 2 ** 31 - 1),
     )
     .addOption(allowLossOption('skip the missing or corrupt objects of these topics, each written as incomplete:TOPIC'))
-    .addOption(anyLossOption('--allow-data-loss'))
     .addOption(
       new Option('--offsets-only', 'commit the group offsets that this cluster has lost, and restore no topic').conflicts([
         'clusterId',
@@ -49,7 +48,6 @@ export function addRestoreCommand(tiering: Command, run: Run): void {
         'replicationFactor',
         'config',
         'lostHistory',
-        'allowDataLoss',
         'allowLoss',
       ]),
     )

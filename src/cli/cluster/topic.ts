@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { ranges } from '../../client/arguments/values.ts'
 import { integerParser, listOption, parsePartitions, parsePosition, parseRate } from '../option-parsers.ts'
-import { anyLossOption, allowLossOption, clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import { allowLossOption, clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import type { AlterFlags, CreateFlags, DeleteFlags, ListFlags } from './topic-actions.ts'
 import type { DeleteRecordsFlags } from './topic-delete-records.ts'
 import type { RestoreFlags } from './topic-restore.ts'
@@ -89,7 +89,6 @@ export function addTopicCommands(program: Command, run: Run): void {
     .option('--keep-as <name>', 'replace an existing topic of the same name, and keep its records in a topic of this name')
     .option('--replace', 'delete an existing topic of the same name, with its records, in the same step; asks first in a terminal')
     .addOption(allowLossOption('accept the losses that a refusal names, such as incomplete:orders'))
-    .addOption(anyLossOption('--allow-data-loss'))
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
     .addOption(dryRunOption())
     .addOption(yesOption())

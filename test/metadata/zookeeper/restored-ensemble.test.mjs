@@ -51,7 +51,7 @@ test('brokers keep their records after a restore of ZooKeeper, and serve them ag
     assert.deepEqual(logs.sort(), ['invoices-0', 'orders-0'])
   }
 
-  await cli.ok('metadata recover --yes')
+  await cli.ok('recover metadata --yes')
   await cli.ok('health --wait')
   assert.deepEqual((await cli.ok('consume orders --to-end')).match(/early|late/g), ['early', 'late'])
   assert.deepEqual((await cli.ok('consume invoices --to-end')).match(/invoice\b/g), ['invoice'])

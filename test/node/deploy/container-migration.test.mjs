@@ -70,7 +70,7 @@ describe('the migration guide in containers', { skip: withoutContainers('java') 
       await project.up(kafkaImage('cp-kafka'), ids.map(serviceOf))
       const application = await useKafka(project, bootstrap)
       assert.match(await run('odradek migrate check'), /3 nodes inspected: 0 blockers/)
-      const { leaderId } = JSON.parse(await run('odradek quorum status --output json'))
+      const { leaderId } = JSON.parse(await run('odradek cluster quorum status --output json'))
       assert.ok(ids.includes(leaderId))
 
       for (const id of [...ids.filter((it) => it !== leaderId), leaderId]) {

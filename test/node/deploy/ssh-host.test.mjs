@@ -403,7 +403,7 @@ test('an interrupt ends the sessions of "recover"', linux, (t) => {
   tool('ssh', 'kill -INT $PPID; exec cat > /dev/null')
   const program = fileURLToPath(new URL('../../../dist/app/odradek.cjs', import.meta.url))
   const options = { cwd: root, env, timeout: 60_000 }
-  const { status, stderr } = spawnSync(process.execPath, [program, 'recover', '--from', 'h1'], options)
+  const { status, stderr } = spawnSync(process.execPath, [program, 'recover', 'directory', '--from', 'h1'], options)
   assert.match(String(stderr), /Interrupted/)
   assert.equal(status, 130)
 })

@@ -1,55 +1,33 @@
 // @tier integration
 // @always upgrades
 // @seconds 10
-// Every command and flag of 0.7.0 still works. That release's own program supplies the list, and the meaning of each line.
+// Every listed command and flag of 0.8.0 still works, and a line that is no longer accepted never runs as another command.
+// The released programs supply the lines and their meanings.
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import { load } from '../../rig/build.mjs'
-import { spawnCli } from '../../rig/cli.mjs'
-import { temporaryDirectory } from '../../rig/processes.mjs'
-import { loadReleased, releases, runReleased, withoutHistory } from '../../rig/released.mjs'
+import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
 
-const commit = releases['0.7.0']
-const skip = withoutHistory(commit)
+const skip = withoutHistory(releases['0.7.0'])
 const { createProgram } = await load('cli/program.js')
-const { currentLine } = await load('cli/released-lines.js')
-const released = skip ? null : await loadReleased(commit, 'cli/program.js')
+const { withSharedOptionsLast } = await load('cli/cluster/command.js')
+const programOf = async (version) => (await loadReleased(releases[version], 'cli/program.js')).createProgram
+
+/** With all their flags. */
+const removedCommands = ['queue timers']
+const removedFlags = [
+  'apply --allow-any-loss',
+  'deploy rollback --allow-any-loss',
+  'deploy run --allow-any-loss',
+  'mirror promote --allow-data-loss',
+  'queue create --delay',
+  'queue create --no-job-delays',
+  'storage replay-journal --accept-data-loss',
+  'tiering restore --allow-data-loss',
+  'topic restore --allow-data-loss',
+]
 
 /** @typedef {import('commander').Command} Command */
-
-/** Written apart from the program's table. @param {string} path @param {Record<string, unknown>} flags */
-function expectedPath(path, flags) {
-  if (path === 'apply' && flags.file === undefined) return `deploy ${['rollback', 'history'].find((it) => flags[it]) ?? 'run'}`
-  const moved = {
-    init: 'deploy init',
-    uninstall: 'deploy uninstall',
-    restore: 'tiering restore',
-    recover: 'recover directory',
-    'quorum recover': 'recover quorum',
-    'metadata recover': 'recover metadata',
-  }
-  return moved[path] ?? path.replace(/^(?:quorum|feature|leader|transaction|connection|set-aside) /, 'cluster $&')
-}
-
-/** The options that today's action needs for the same effect. @param {string} path @param {Command} command the released one, after parsing */
-function expectedFlags(path, command) {
-  const { allowDataLoss, acceptDataLoss, ...flags } = command.opts()
-  if (allowDataLoss || acceptDataLoss) flags.allowLoss = true
-  if (path !== 'apply') return flags
-  const { rollback: _rollback, history, allowLoss, ...others } = flags
-  if (history) return { ...pick(others, 'cluster', 'sshUser', 'sshOption', 'output'), timeout: 600_000 }
-  if (allowLoss) others.allowLoss = true
-  if (flags.file === undefined) return others
-  others.file = [flags.file]
-  // The released action replaced the defaults that were meant for the hosts.
-  if (command.getOptionValueSource('timeout') === 'default') others.timeout = 15_000
-  if (command.getOptionValueSource('cluster') === 'default') delete others.cluster
-  return others
-}
-
-const pick = (object, ...keys) => Object.fromEntries(keys.map((key) => [key, object[key]]))
 
 /** @param {Command} command @returns {[string, Command][]} */
 function leavesOf(command, path = []) {
@@ -72,13 +50,6 @@ function parse(program, words) {
     if (error.name !== 'CommanderError') throw error
   }
   return reached
-}
-
-const parseReleased = (words) => parse(released.createProgram('main.js'), words)
-
-function parseCurrent(words) {
-  const program = createProgram('main.js')
-  return parse(program, currentLine(program, words))
 }
 
 /** A value that the option or argument accepts. */
@@ -111,100 +82,44 @@ function lineOf(path, command) {
   return [...path.split(' '), ...operands, ...command.options.filter((it) => it.mandatory).flatMap((it) => spellingsOf(it)[0])]
 }
 
-/** Returns false if the release refuses the line. @param {string[]} words */
-function checkLine(words) {
-  const [before, now] = [parseReleased(words), parseCurrent(words)]
-  const line = words.join(' ')
-  if (before === null) {
-    assert.ok(!now?.path.startsWith('deploy'), `${line} was refused, and now reaches the hosts`)
-    return false
-  }
-  assert.equal(now?.path, expectedPath(before.path, before.command.opts()), line)
-  assert.deepEqual(now.command.processedArgs, before.command.processedArgs, line)
-  const [expected, actual] = [expectedFlags(before.path, before.command), now.command.opts()]
-  // The released spellings of a consent only set allowLoss.
-  const given = Object.keys(actual).filter((it) => now.command.getOptionValueSource(it) === 'cli' && !/(?:Any|Data)Loss$/.test(it))
-  const keys = [...Object.keys(expected), ...given, 'allowLoss']
-  assert.deepEqual(pick(actual, ...keys), pick(expected, ...keys), line)
-  return true
-}
-
-const isRespelled = (path, command) =>
-  expectedPath(path, {}) !== path || command.options.some((it) => /^--(?:allow|accept)-(?:data-)?loss$/.test(it.long))
-
-test('the other commands of 0.7.0 have all their flags', { skip }, () => {
-  const usesOf = ([path, command]) => [
-    path,
-    ...command.options.flatMap((it) => [it.short, it.long].filter(Boolean).map((flag) => `${path} ${flag}`)),
-  ]
-  const current = new Set(leavesOf(createProgram('main.js')).flatMap(usesOf))
-  const uses = leavesOf(released.createProgram('main.js'))
-    .filter((it) => !isRespelled(...it))
-    .flatMap(usesOf)
-  assert.ok(uses.length > 1_000, 'the commands were not found')
+test('the commands and flags of 0.8.0 exist, except the removed ones', { skip }, async () => {
+  const flagsOf = ([path, command]) => command.options.flatMap((it) => [it.short, it.long].filter(Boolean).map((flag) => `${path} ${flag}`))
+  const released = leavesOf((await programOf('0.8.0'))('main.js'))
+  const current = leavesOf(createProgram('main.js'))
+  const [paths, flags] = [new Set(current.map(([path]) => path)), new Set(current.flatMap(flagsOf))]
+  const releasedFlags = released.filter(([path]) => paths.has(path)).flatMap(flagsOf)
+  assert.ok(releasedFlags.length > 1_000, 'the commands were not found')
   assert.deepEqual(
-    uses.filter((it) => !current.has(it)),
-    [],
+    released.map(([path]) => path).filter((it) => !paths.has(it)),
+    removedCommands,
   )
+  assert.deepEqual(releasedFlags.filter((it) => !flags.has(it)).sort(), removedFlags)
 })
 
-test('each flag of a renamed command, and each released consent, reaches the same action with the same options', { skip }, (t) => {
-  let count = 0
-  for (const [path, command] of leavesOf(released.createProgram('main.js')).filter((it) => isRespelled(...it))) {
-    const modes = path === 'apply' ? [[], ['-f', 'a.yaml'], ['--rollback'], ['--history']] : [[]]
-    for (const spelling of [[], ...command.options.flatMap(spellingsOf)]) {
-      // The word that selects the program of `apply` can stand before or after the flag.
-      const tails = modes.flatMap((mode) =>
-        mode.length === 0
-          ? [spelling]
-          : [
-              [...mode, ...spelling],
-              [...spelling, ...mode],
-            ],
-      )
-      const accepted = tails.filter((tail) => checkLine([...lineOf(path, command), ...tail]))
-      assert.notEqual(accepted.length, 0, `0.7.0 accepts no line with ${path} ${spelling.join(' ')}`)
-      count += accepted.length
+test('a line of 0.7.0 is refused, or means the same as in 0.8.0', { skip }, async (t) => {
+  const [createOld, createReleased] = [await programOf('0.7.0'), await programOf('0.8.0')]
+  const { currentLine } = await loadReleased(releases['0.8.0'], 'cli/released-lines.js')
+  const meaningOf = (reached) => reached && { path: reached.path, operands: reached.command.processedArgs, flags: reached.command.opts() }
+  const paths = new Set(leavesOf(createProgram('main.js')).map(([path]) => path))
+  const lines = leavesOf(createOld('main.js')).flatMap(([path, command]) => {
+    const spellings = command.options.flatMap(spellingsOf)
+    const consents = spellings.filter(([flag]) => /^--(?:allow|accept)-(?:data-)?loss$/.test(flag))
+    if (paths.has(path) && consents.length === 0) return []
+    // A consent without names could take the next word as its value.
+    const pairs = consents.flatMap((consent) => spellings.map((it) => [...consent, ...it]))
+    const modes = path === 'apply' ? [[], ['-f', 'a.yaml']] : [[]]
+    return modes.flatMap((mode) => [[], ...spellings, ...pairs].map((tail) => [...lineOf(path, command), ...mode, ...tail]))
+  })
+  let refused = 0
+  for (const words of lines) {
+    const now = parse(createProgram('main.js'), withSharedOptionsLast(words))
+    if (now === null) {
+      refused += 1
+      continue
     }
+    const program = createReleased('main.js')
+    assert.deepEqual(meaningOf(now), meaningOf(parse(program, currentLine(program, words))), words.join(' '))
   }
-  t.diagnostic(`${count} lines`)
-  assert.ok(count > 500, 'the commands were not found')
-})
-
-test('a value that looks like an option does not select the program of apply', { skip }, () => {
-  for (const line of [
-    'apply -yf a.yaml',
-    'apply -f -',
-    'apply -f --rollback',
-    'apply --ssh-user -f',
-    'apply --ssh-user --history --yes',
-    'apply --ssh-user --allow-loss',
-    'apply --set a=b --set c=d=e --host h1 --host h2 --allow-loss --yes',
-    'apply --allow-loss -f a.yaml --yes',
-    'apply --yes --',
-    'recover --yes --from=h1',
-  ])
-    assert.ok(checkLine(line.split(' ')), line)
-})
-
-test('the real program treats released lines as 0.7.0 does', { skip }, async () => {
-  const directory = temporaryDirectory('released-lines')
-  const [cluster, missing] = [join(directory, 'cluster'), join(directory, 'missing')]
-  const run = (line) => spawnCli(line.split(' '))
-  assert.equal((await run(`init --hosts h1 --insecure --out ${cluster}`)).status, 0)
-  assert.ok(existsSync(join(cluster, 'h1', 'server.properties')))
-  for (const line of [
-    `-o json apply --cluster ${cluster} --save --set num.partitions=4 --allow-downtime`,
-    `apply --cluster ${cluster} --save --set num.partitions=many`,
-    `apply --rollback --cluster ${missing}`,
-    `apply --history --yes --cluster ${missing}`,
-    `apply -f ${missing}`,
-    `uninstall --cluster ${missing}`,
-    `quorum recover --inspect -c ${missing}`,
-  ]) {
-    const before = await runReleased(commit, line).catch((error) => error)
-    const now = await run(line)
-    assert.deepEqual([now.status, now.stdout], [before.code ?? 0, before.stdout], `${line}: ${now.stderr}`)
-    assert.doesNotMatch(now.stderr, /^error: /, line)
-  }
+  t.diagnostic(`${refused} of ${lines.length} lines are refused`)
+  assert.ok(refused > 400 && refused < lines.length, 'the commands were not found')
 })

@@ -85,7 +85,8 @@ test('a link copies topics, and leaves an existing local topic alone', async () 
 
 test('a dry run of a promotion refuses to leave a topic behind, and changes nothing', async () => {
   await assertRefused(west.cli, 'mirror promote east --dry-run', /topic-skipped.*--allow-loss=incomplete:/)
-  assert.match(await mirror(west, 'promote east --dry-run --allow-data-loss'), /loss +topic-skipped/)
+  const [consent] = /--allow-loss=\S+/.exec((await west.cli.run('mirror promote east --dry-run')).stderr)
+  assert.match(await mirror(west, `promote east --dry-run ${consent}`), /loss +topic-skipped/)
 })
 
 test('a mirror topic refuses writes and new partitions, and says why', async () => {

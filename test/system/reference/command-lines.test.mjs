@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { withSharedOptionsLast } from '../../../dist/cli/cluster/command.js'
 import { createProgram } from '../../../dist/cli/program.js'
-import { currentLine } from '../../../dist/cli/released-lines.js'
 import { root } from '../../rig/peers.mjs'
 
 const codePattern = /^ *```\w*\n(?<fenced>[^]*?)^ *```|^ {4,}(?<indented>.+)|`(?<inline>[^`]+)`/gm
@@ -39,13 +38,13 @@ function disableActions(command) {
   return command
 }
 
-/** @param {string} markdown @param {boolean} allowsReleasedNames */
-function errorsOf(markdown, allowsReleasedNames = false) {
+/** @param {string} markdown */
+function errorsOf(markdown) {
   return commandLinesOf(markdown).flatMap(({ text, mayBeIncomplete }) => {
     const words = text.match(/(?:"[^"]*"|'[^']*'|\S)+/g).map((word) => word.replaceAll(/(["'])(.*?)\1/g, '$2'))
     try {
       const program = disableActions(createProgram('unused'))
-      program.parse(allowsReleasedNames ? currentLine(program, words) : withSharedOptionsLast(words), { from: 'user' })
+      program.parse(withSharedOptionsLast(words), { from: 'user' })
       return []
     } catch (error) {
       const isAccepted = error.exitCode === 0 || (mayBeIncomplete && incompleteCodes.includes(error.code))
@@ -59,11 +58,11 @@ test('every command line in the manual and the READMEs parses', () => {
     readdirSync(join(root, directory), { recursive: true }).map((name) => join(directory, name)),
   )
   const pages = [...readdirSync(root), ...nested]
-    .filter((path) => path.endsWith('.md') && !path.includes('node_modules'))
+    .filter((path) => path.endsWith('.md') && !path.includes('node_modules') && !describesOlderReleases.test(path))
     .map((path) => ({ path, markdown: readFileSync(join(root, path), 'utf8') }))
   assert.ok(pages.flatMap(({ markdown }) => commandLinesOf(markdown)).length > 200, 'the command lines were not found')
   assert.deepEqual(
-    pages.flatMap(({ path, markdown }) => errorsOf(markdown, describesOlderReleases.test(path)).map((error) => `${path}: ${error}`)),
+    pages.flatMap(({ path, markdown }) => errorsOf(markdown).map((error) => `${path}: ${error}`)),
     [],
   )
 })

@@ -8,7 +8,7 @@ import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
 
 const dynamic = shared(() => Deployment.start({ dynamicQuorum: true }))
-const votersOf = async (deployment) => (await deployment.cli.json('quorum status')).voters.map((it) => it.id)
+const votersOf = async (deployment) => (await deployment.cli.json('cluster quorum status')).voters.map((it) => it.id)
 
 /** @param {import('./runbook.mjs').Runbook} book @param {Deployment} deployment */
 async function replaceController(book, deployment, node) {
@@ -29,7 +29,7 @@ runbook('A lost controller', dynamic, async (book, deployment) => {
 
   const [key, value] = book.quote('controller.quorum.auto.join.enable').split('=')
   const joining = deployment.nodes.find((it) => it !== node)
-  const lostDisk = (await deployment.cli.json('quorum status')).voters.find((it) => it.id === joining.id).directoryId
+  const lostDisk = (await deployment.cli.json('cluster quorum status')).voters.find((it) => it.id === joining.id).directoryId
   await deployment.stop([joining])
   deployment.loseDisks([joining])
   deployment.configure(joining, { [key]: value })
@@ -37,7 +37,7 @@ runbook('A lost controller', dynamic, async (book, deployment) => {
   await deployment.start([joining])
   // The cluster is also healthy between the removal of the old disk and the addition of the new one.
   const hasJoined = async () => {
-    const { voters } = await deployment.cli.json('quorum status')
+    const { voters } = await deployment.cli.json('cluster quorum status')
     return voters.some((it) => it.id === joining.id && it.directoryId !== lostDisk)
   }
   await until('the new disk is a voter', hasJoined, { timeoutMs: 60_000 })

@@ -37,7 +37,7 @@ async function formatEmpty(book, deployment, nodes) {
 async function formNewCluster(book, deployment) {
   const [survivor, ...emptied] = deployment.nodes
   const [key, value] = book.quote('odradek.metadata.loss.check.enable').split('=')
-  const epoch = async () => (await deployment.cli.json('quorum status')).leaderEpoch
+  const epoch = async () => (await deployment.cli.json('cluster quorum status')).leaderEpoch
   await book.untilHealthy()
   const oldEpoch = await epoch()
   await deployment.stop(deployment.nodes)
@@ -85,15 +85,15 @@ runbook('Nodes with empty disks', staticQuorum, async (book, deployment) => {
 runbook('A lost quorum', intactQuorum, async (book, deployment) => {
   const { nodes, cluster } = deployment
   const [survivor, ...lost] = nodes
-  const recover = (args, options) => runCli(['quorum', 'recover', '-c', survivor.file, ...args], options)
+  const recover = (args, options) => runCli(['recover', 'quorum', '-c', survivor.file, ...args], options)
   const metadataFiles = () => {
     const path = (...names) => deployment.pathOf(survivor, book.quote('__cluster_metadata-0'), ...names)
     return readdirSync(path()).map((name) => [name, readFileSync(path(name))])
   }
-  const initial = await deployment.cli.json('quorum status')
+  const initial = await deployment.cli.json('cluster quorum status')
   assert.deepEqual([initial.type, ...initial.voters.map((it) => it.directoryId)], ['static', null, null, null])
-  assert.match((await deployment.cli.run('quorum unregister 3')).stderr, /is still a voter|is the active controller/)
-  assert.match((await deployment.cli.run('quorum remove 3')).stderr, /The quorum is static/)
+  assert.match((await deployment.cli.run('cluster quorum unregister 3')).stderr, /is still a voter|is the active controller/)
+  assert.match((await deployment.cli.run('cluster quorum remove 3')).stderr, /The quorum is static/)
   assert.match((await recover(['-y'])).stderr, /is in use by another process/)
 
   // The survivor fails first, so it misses records and a topic. The others then lose only their metadata.
@@ -134,8 +134,8 @@ runbook('A lost quorum', intactQuorum, async (book, deployment) => {
   await deployment.start([survivor])
   await deployment.start(lost)
   await cluster.waitReady()
-  assert.match((await deployment.cli.run('quorum remove 1')).stderr, /only voter cannot be removed/)
-  const addLast = `quorum add 3 --endpoint 127.0.0.1:${lost[1].controllerPort}`
+  assert.match((await deployment.cli.run('cluster quorum remove 1')).stderr, /only voter cannot be removed/)
+  const addLast = `cluster quorum add 3 --endpoint 127.0.0.1:${lost[1].controllerPort}`
   await book.run('quorum add', { on: lost[0] })
   assert.deepEqual((await deployment.cli.json(`${addLast} --dry-run`)).votersAfter, [1, 2, 3])
   await book.run('quorum add', { on: lost[1] })
@@ -149,8 +149,8 @@ runbook('A lost quorum', intactQuorum, async (book, deployment) => {
 
   // The new voters carry the cluster without the survivor.
   await deployment.stop([survivor], 'SIGTERM')
-  assert.deepEqual((await deployment.cli.json('quorum remove 1')).votersAfter, [2, 3])
-  assert.deepEqual(await deployment.cli.json('quorum unregister 1'), { id: 1, unregistered: true })
+  assert.deepEqual((await deployment.cli.json('cluster quorum remove 1')).votersAfter, [2, 3])
+  assert.deepEqual(await deployment.cli.json('cluster quorum unregister 1'), { id: 1, unregistered: true })
   await deployment.assertAllRead()
   await deployment.start([survivor])
 })

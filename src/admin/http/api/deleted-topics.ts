@@ -104,7 +104,7 @@ export const deletedTopicRoutes: readonly Route[] = [
     summary: 'Restore a deleted topic with its records, settings and committed offsets.',
     params: topicParams,
     body: restoreRequest,
-    audit: ({ body }) => [...optionsOf(body), ...(body.allowDataLoss ? ['--allow-data-loss'] : [])].join(' '),
+    audit: ({ body }) => [...optionsOf(body), ...(body.allowDataLoss ? ['allowDataLoss'] : [])].join(' '),
     impact: v.object({ command: v.string(), ...restoredTopic.entries }),
     response: restoredTopic,
     preview: async (context, { params: { topic }, body }) => {

@@ -164,8 +164,7 @@ test('a commit that deletes records needs more than --yes', async () => {
   const world = await installed()
   await job(world, { cluster: world.commit({ [hours]: '720' }) })
   await isRefused(world, { cluster: world.commit({ [hours]: '200' }) }, /7 records.*--allow-loss/)
-  await job(world, { allowLoss: true })
-  assert.match(world.output, /Warning: --allow-loss without names.*--allow-loss=orders instead/)
+  await job(world, { allowLoss: ['orders'] })
   await job(world, { set: [`${hours}=100`] })
   assert.deepEqual(retentions(world), [100, 100, 100])
 })
@@ -297,7 +296,7 @@ test('a node that is disabled and in maintenance stays down, unless --host names
 })
 
 test('a rollback returns to the value from "config set --cluster" that was in effect', async () => {
-  for (const flags of [{ keepEdits: true }, { discardEdits: true, allowLoss: true }, { set: [`${hours}=-1`] }]) {
+  for (const flags of [{ keepEdits: true }, { discardEdits: true, allowLoss: ['orders'] }, { set: [`${hours}=-1`] }]) {
     const world = await installed(new World(), { set: [`${hours}=1`] })
     world.defaults.set('log.retention.ms', '-1')
     world.commit({ [key]: '4' })

@@ -1,7 +1,7 @@
 // Declares `odradek deploy` with `run`, `rollback` and `history`. Every start of the program loads this file.
 import { type Command, Option } from 'commander'
 import type { Millis } from '../../../base/units.ts'
-import { allowLossOption, anyLossOption, dryRunOption, outputOption, yesOption } from '../../cluster/command.ts'
+import { allowLossOption, dryRunOption, outputOption, yesOption } from '../../cluster/command.ts'
 import type { Terminal } from '../../cluster/terminal.ts'
 import { listOption, parseDuration } from '../../option-parsers.ts'
 import { addSignOnOptions } from '../sign-on-options.ts'
@@ -85,7 +85,6 @@ function addRollOptions(command: Command): void {
     .option('--discard-edits', 'overwrite settings that were edited on a host or in the cluster')
     .option('--allow-downtime', 'restart a node although a topic or the quorum has too few replicas to work without it')
     .addOption(allowLossOption('let changed settings delete the records of these topics; a refusal prints the names'))
-    .addOption(anyLossOption('--allow-any-loss'))
     .option('--skip-release-check', 'switch the release although the cluster may use something that it lacks')
     .option('--ignore-crashes', 'continue although a node that already has the change has crashed')
     .option('--all-at-once', 'restart the nodes together, without checking that it is safe; for a cluster that is down')

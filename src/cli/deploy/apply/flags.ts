@@ -1,5 +1,4 @@
 // The options of `odradek deploy`, which command.ts declares.
-import type { AllowLoss } from '../../../admin/loss/consent.ts'
 import type { SettingFlags } from '../intent.ts'
 import type { SignOnFlags } from '../sign-on-options.ts'
 import type { RollOptions } from './roll.ts'
@@ -10,7 +9,7 @@ export interface ApplyFlags extends SettingFlags, SignOnFlags, RollOptions {
   readonly exitCode?: boolean
   readonly save?: boolean
   readonly history?: boolean
-  readonly allowLoss?: AllowLoss
+  readonly allowLoss?: readonly string[] | undefined
   readonly skipReleaseCheck?: boolean
   readonly archive?: string
   readonly rollback?: boolean

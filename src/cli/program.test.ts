@@ -1,11 +1,10 @@
-// test/node/upgrade/command-lines.test.mjs compares every released flag with the release itself.
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import type { Command } from 'commander'
+import { withSharedOptionsLast } from './cluster/command.ts'
 import { printCandidates } from './cluster/completion-actions.ts'
 import { processTerminal } from './cluster/terminal.ts'
 import { createProgram } from './program.ts'
-import { currentLine } from './released-lines.ts'
 
 function commandsOf(command: Command, path = 'odradek'): [string, Command][] {
   return [[path, command], ...command.commands.flatMap((it) => commandsOf(it, `${path} ${it.name()}`))]
@@ -21,7 +20,7 @@ function outcomeOf(typed: string): string {
     if (command.commands.length === 0) command.action(() => write(`runs ${path} in ${String(command.getOptionValue('cluster'))}`))
   }
   try {
-    program.parse(currentLine(program, typed.split(' ')), { from: 'user' })
+    program.parse(withSharedOptionsLast(typed.split(' ')), { from: 'user' })
   } catch (error) {
     assert.ok(error instanceof Error && error.name === 'CommanderError')
   }
@@ -56,6 +55,7 @@ test('a mistaken line does not reach the hosts', () => {
     ['deploy --yes --allow-loss', /^error: option '--allow-loss <name,…>' argument missing/],
     ['deploy --allow-loss --dry-run', /Expected names, such as --allow-loss=orders/],
     ['deploy rollback --allow-loss -y', /Expected names, such as --allow-loss=orders/],
+    ['apply -f a.yaml --yes --allow-loss -bh1:9092', /Expected names, such as --allow-loss=orders/],
     ['deploy -f a.yaml', /^error: unknown option '-f'/],
     ['apply a.yaml', /^error: required option '-f/],
     ['apply rollback', /^error: /],
@@ -68,28 +68,18 @@ test('a mistaken line does not reach the hosts', () => {
     assert.match(outcomeOf(typed), error, typed)
 })
 
-test("the completion offers only today's names, and continues a released one", async () => {
+test("the completion offers commands, and the options of the default subcommand", async () => {
   const complete = async (...words: string[]) => {
     const log = mock.method(console, 'log', () => {})
     await printCandidates(createProgram(''), words, processTerminal).finally(() => log.mock.restore())
     return log.mock.calls.flatMap((it) => /^(.+)\t/.exec(String(it.arguments[0]))?.[1] ?? [])
   }
   assert.deepEqual(await complete('q'), ['queue', 'quota'])
-  assert.deepEqual(await complete('quorum', 's'), ['status'])
+  assert.deepEqual(await complete('cluster', 'quorum', 's'), ['status'])
   assert.deepEqual(await complete('deploy', 'r'), ['run', 'rollback'])
   assert.deepEqual(await complete('deploy', '--yes', '--ar'), ['--archive'])
 })
 
-test("the help of a released name is that of today's command", () => {
-  for (const [typed, path] of [
-    ['help init', 'deploy init'],
-    ['help quorum', 'cluster quorum'],
-    ['quorum help recover', 'recover quorum'],
-    ['metadata recover -h', 'recover metadata'],
-    ['apply --dry-run --help', 'apply'],
-    ['apply --restart --help', 'deploy run'],
-    ['recover --help', 'recover'],
-  ] as const)
-    assert.ok(outcomeOf(typed).startsWith(`Usage: odradek ${path} [options]`), typed)
+test('the help of deploy names its default subcommand', () => {
   assert.match(outcomeOf('deploy --help'), /rollback[^]*Without a command[^]*--archive/)
 })
