@@ -370,12 +370,6 @@ export interface QueueOptions {
   /** The longest pause between attempts. It must not be below `backoff`. Default: 15 min. */
   readonly maxBackoff?: Duration | undefined
   /**
-   * The time from the sending of each job to its first attempt. Default: 0.
-   *
-   * @deprecated Send each job with its own `delay`.
-   */
-  readonly delay?: Duration | undefined
-  /**
    * The time after which the job of a silent worker goes to another one: from 15 to 60 s, unless the brokers set other limits. Default:
    * `group.share.record.lock.duration.ms`, normally 30 s.
    */
@@ -387,12 +381,8 @@ export interface QueueOptions {
   readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
-  /**
-   * `true` creates the timer topic now, and `false` creates the queue without one.
-   *
-   * @deprecated Omit it. A queue gets its timer topic on first use.
-   */
-  readonly jobDelays?: boolean | undefined
+  /** Creates the timer topic now, as a failback can require. By default, a queue gets it on first use. */
+  readonly jobDelays?: true | undefined
   /** Default: `num.partitions`. */
   readonly partitions?: number | undefined
   /** Default: `default.replication.factor`. */

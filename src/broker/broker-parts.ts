@@ -238,7 +238,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const timers = new TimerProgress(context, shareCounts)
   const shareRetention = new ShareRetention(context, { hosted, groups, progress: shareProgress, timers, lost, leaseUntil: readLeaseUntil })
   const queueMonitor = new QueueMonitor(context, { hosted, shares, timers, counts: shareCounts, stalls: shareStalls })
-  const movers = new MoverHost(context, groups, options.movers)
+  const movers = new MoverHost(context, options.movers)
   const workarounds = new ClientWorkarounds({ ...context, hosted })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
@@ -322,7 +322,6 @@ function createContext(
   const brokerPorts = withDialer({ ...ports, containedErrors: new ContainedErrors(ports.log) }, interBrokerSecurity(config))
   const links = new LinkMonitor(brokerPorts, view, events.hasSession)
   const recentChanges = new ChangeRecorder(ports.clock, config.nodeId)
-  recentChanges.hasMovers = () => view.config.queueTimersEnable
   links.onUnreachable((broker) => recentChanges.onUnreachable(broker))
   // A missing response on these channels is no reason to report a broken link.
   const openChannel = () =>

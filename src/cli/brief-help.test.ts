@@ -44,9 +44,3 @@ test('produce has an example, and config get is config describe', () => {
   assert.ok(linesOf('produce --help').includes('  echo hello | odradek produce greetings'))
   assert.deepEqual(linesOf('config get --help'), linesOf('config describe --help'))
 })
-
-test('the help marks the deprecated options and commands', () => {
-  const help = linesOf('queue create --help').join('\n')
-  assert.deepEqual(help.match(/--[\w-]+(?=(?: <\w+>)? +deprecated)/g), ['--delay', '--job-delays', '--no-job-delays'])
-  assert.match(linesOf('queue timers --help').join('\n'), /^deprecated/m)
-})

@@ -23,7 +23,7 @@ const takingCommands = list('tiering take-over, recover directory')
 const otherCommands = list(`server, produce, consume, health, doctor, completion, complete, topic create,
   topic list, topic describe, schema list, schema show, schema sample, schema register, schema check, schema delete,
   schema compatibility, schema mode, schema import, group list, group describe, group reset, group delete, config describe,
-  config check, acl list, acl create, acl delete, queue create, queue list, queue describe, queue pause, queue resume, queue timers,
+  config check, acl list, acl create, acl delete, queue create, queue list, queue describe, queue pause, queue resume,
   queue jobs, queue dead, queue retry, queue retry-now, user list, user create, user delete, cluster connection list, quota list,
   quota set, quota delete, cluster transaction list, cluster transaction describe, cluster transaction producers,
   cluster transaction find-hanging, cluster leader list, cluster feature list, cluster feature upgrade, cluster feature downgrade,

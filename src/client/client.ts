@@ -262,8 +262,8 @@ class OpenClient {
 
   work({ queue, options: given, handler }: WorkCall): PausableWorker {
     const options = { ...(given as WorkOptions), ...(queue !== null && { group: nameOf(queue), topics: [queue] }) }
-    const { group, topics, concurrency = 1, moveTimers = true } = options
-    const { view, producer, producerOptions, suspectPermit } = this
+    const { group, topics, concurrency = 1 } = options
+    const { view, suspectPermit } = this
     const rateLimit = options.rateLimit && { max: options.rateLimit.max, perMs: Number(options.rateLimit.per) }
     const typed = typedTopics(topics)
     const decode: WorkerDeps['decode'] = (record, job) =>
@@ -273,8 +273,8 @@ class OpenClient {
         () => undecoded(group, [record], false, job),
       )
     const [worker, closable] = this.subscribe(options, (reporter, scope) => {
-      const deps = { view, producer, producerOptions, reporter, scope, suspectPermit, decode, handler: handler as WorkerDeps['handler'] }
-      return new RawWorker(deps, { group, topics: topics.map(nameOf), concurrency, rateLimit, moveTimers, needsQueue: queue !== null })
+      const deps = { view, reporter, scope, suspectPermit, decode, handler: handler as WorkerDeps['handler'] }
+      return new RawWorker(deps, { group, topics: topics.map(nameOf), concurrency, rateLimit, needsQueue: queue !== null })
     })
     return { ...closable, pause: (duration) => worker.pause(Number(duration ?? Infinity)), resume: () => worker.resume() }
   }
@@ -317,15 +317,14 @@ class OpenClient {
 
   /** Creates a consumer or a worker, which keeps the client busy until it is closed. */
   private subscribe<T extends Subscriber>(
-    options: Pick<WorkOptions, 'signal' | 'onError' | 'timeout' | 'handlerTimeout'>,
+    options: Pick<WorkOptions, 'signal' | 'onError' | 'timeout'>,
     create: (reporter: Reporter, scope: HandlerScope) => T,
   ): [T, Worker] {
     if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
     const { reporter, tracker, tracer } = this.options
-    const { signal, onError = reporter.onError, timeout = options.handlerTimeout } = options
-    const timeoutName = options.timeout === undefined ? undefined : 'timeout'
+    const { signal, onError = reporter.onError, timeout } = options
     const timeoutMs = timeout === undefined ? undefined : Number(timeout)
-    const scope = new HandlerScope(this.budget, { tracker, tracer, timeoutMs, timeoutName })
+    const scope = new HandlerScope(this.budget, { tracker, tracer, timeoutMs })
     const subscriber = create(outsideHandlers({ ...reporter, onError }, tracker), scope)
     let onClosed = (): void => {}
     void this.during(new Promise<void>((resolve) => (onClosed = resolve)))

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { createQueue } from '../admin/queues/create-queue.ts'
 import { readBatchHeader } from '../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../sim/cluster-world.ts'
-import { startCluster, useOlderBrokers } from './fixture.test.ts'
+import { startCluster } from './fixture.test.ts'
 
 /** Above the default `max.message.bytes`, unless it is compressed. */
 const large = 'tea '.repeat(300_000)
@@ -42,17 +42,15 @@ for (const exactlyOnce of [false, true])
     assert.deepEqual(codes, ['HANDLER_FAILED', 'HANDLER_FAILED'])
   })
 
-for (const copier of ['broker', 'worker'])
-  test(`a job that needs compression passes its delay and a back-off, when a ${copier} copies it`, async (t) => {
-    if (copier === 'worker') useOlderBrokers(t)
-    const { admin, run, open, until } = await startCluster({ properties: { 'odradek.queue.timers.enable': String(copier === 'broker') } })
-    await run(createQueue(admin, { name: 'jobs', jobDelays: true, backoffMs: 70_000 }))
-    await run((await open({ codec: 'lz4' })).client.send('jobs', { value: large, delay: 3_000 }))
-    const { client, codes } = await open()
-    const sizes: number[] = []
-    client.work({ group: 'jobs', topics: ['jobs'] }, ({ value }) => {
-      if (sizes.push(String(value).length) === 1) throw new Error('first attempt')
-    })
-    await until(() => sizes.length === 2, 200_000)
-    assert.deepEqual([sizes, codes], [[large.length, large.length], ['HANDLER_FAILED']])
+test('a job that needs compression passes its delay and a back-off', async () => {
+  const { admin, run, open, until } = await startCluster()
+  await run(createQueue(admin, { name: 'jobs', jobDelays: true, backoffMs: 70_000 }))
+  await run((await open({ codec: 'lz4' })).client.send('jobs', { value: large, delay: 3_000 }))
+  const { client, codes } = await open()
+  const sizes: number[] = []
+  client.work({ group: 'jobs', topics: ['jobs'] }, ({ value }) => {
+    if (sizes.push(String(value).length) === 1) throw new Error('first attempt')
   })
+  await until(() => sizes.length === 2, 200_000)
+  assert.deepEqual([sizes, codes], [[large.length, large.length], ['HANDLER_FAILED']])
+})

@@ -1,10 +1,13 @@
 // The simulated cluster and the clients of this directory's tests.
-import type { TestContext } from 'node:test'
+import { changeConfigs } from '../admin/propagation.ts'
+import { createQueue } from '../admin/queues/create-queue.ts'
+import type { NewQueue } from '../admin/queues/queue.ts'
 import { SimulatedProcess } from '../base/simulated-process.ts'
 import type { Millis } from '../base/units.ts'
-import { queueControlFeature } from '../metadata/supported-features.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
 import { alterConfigs } from '../network/client/configs.ts'
 import { apis } from '../protocol/apis.ts'
+import { timersPendingKey } from '../protocol/queues/job-timers.ts'
 import type { BrokerName, BrokerProfile } from '../sim/client/broker-profiles.ts'
 import { imitateBroker } from '../sim/client/imitated-broker.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../sim/cluster-world.ts'
@@ -49,11 +52,10 @@ function propertiesFor(brokers: number): Settings {
   )
 }
 
-/** Brokers that start later in this test register as release 0.6.0, so no leader decides where a job waits. */
-export function useOlderBrokers(t: TestContext): void {
-  const { maxSupportedVersion } = queueControlFeature
-  Object.assign(queueControlFeature, { maxSupportedVersion: 1 })
-  t.after(() => Object.assign(queueControlFeature, { maxSupportedVersion }))
+/** The queue also gets no timer topic on first use, like one that was created on Kafka. */
+export async function createQueueWithoutTimers(admin: AdminClient, queue: NewQueue): Promise<void> {
+  await createQueue(admin, queue)
+  await changeConfigs(admin, { type: 'group', name: queue.name, changes: [{ name: timersPendingKey, operation: 'delete' }] })
 }
 
 export async function startCluster({ brokers = 1, properties, limitMs = 60_000, ...options }: ClusterOptions = {}) {

@@ -34,8 +34,6 @@ export interface ScopeOptions {
   readonly tracker?: CallTracker | undefined
   readonly tracer?: Tracer | undefined
   readonly timeoutMs?: Millis | undefined
-  /** The option that has set `timeoutMs`, if it is not `handlerTimeout`. */
-  readonly timeoutName?: 'timeout' | undefined
 }
 
 const noCall = 0
@@ -233,10 +231,9 @@ export class HandlerSlot {
 
   private within(timeoutMs: Millis, result: Promise<unknown>): Promise<unknown> {
     const { clock } = this.scope.budget
-    const { timeoutName = 'handlerTimeout' } = this.scope.options
     return new Promise((resolve, reject) => {
       const timer = clock.after(Math.max(0, this.startedAt + timeoutMs - clock.mono()), () => {
-        const error = new OdradekError('HANDLER_TIMED_OUT', `The call exceeded the ${timeoutName} of ${timeoutMs} ms.`)
+        const error = new OdradekError('HANDLER_TIMED_OUT', `The call exceeded the timeout of ${timeoutMs} ms.`)
         reject(error)
         this.hooks.onTimeout(error, settled)
       })

@@ -151,11 +151,11 @@ test('a hung handler of a consumer or a worker is reported after two minutes', a
 })
 
 for (const kind of ['consume', 'work'] as const) {
-  test(`handlerTimeout of ${kind} fails one attempt, and excludes the codec's time`, async () => {
+  test(`timeout of ${kind} fails one attempt, and excludes the codec's time`, async () => {
     const { host, errors, until, subscribe, finished, close } = await start(1, 1)
     const codec = { encode: () => Buffer.alloc(0), decode: () => sleep(host, 1_000) }
     const calls: Call[] = []
-    subscribe(kind, { topics: [{ name: 'in', key: codec, value: codec, tombstones: false }], handlerTimeout: 500 }, (call) =>
+    subscribe(kind, { topics: [{ name: 'in', key: codec, value: codec, tombstones: false }], timeout: 500 }, (call) =>
       calls.push(call) > 1 ? sleep(host, 400) : kind === 'work' ? sleep(host, 700) : never(),
     )
     await until(() => finished() === 1)
@@ -282,7 +282,7 @@ test('with exactlyOnce, a send after the timeout is dropped, and is no unhandled
   const { world, host, client, close } = await start(1, 1)
   const outputs: string[] = []
   client.consume({ topics: ['out'] }, ({ value }) => void outputs.push(String(value)))
-  client.consume({ group: 'g', topics: ['in'], exactlyOnce: true, handlerTimeout: 500 }, async (_, { attempt, send }) => {
+  client.consume({ group: 'g', topics: ['in'], exactlyOnce: true, timeout: 500 }, async (_, { attempt, send }) => {
     if (attempt === 1) await sleep(host, 550)
     void send('out', { value: `attempt ${attempt}` })
   })

@@ -29,7 +29,7 @@ for (const exactlyOnce of [false, true]) {
     await fill(20)
     const done: number[] = []
     let [running, peak] = [0, 0]
-    client.consume({ group: 'g', topics: ['t'], concurrency: 2, exactlyOnce, handlerTimeout: 150 }, async ({ partition }) => {
+    client.consume({ group: 'g', topics: ['t'], concurrency: 2, exactlyOnce, timeout: 150 }, async ({ partition }) => {
       peak = Math.max(peak, ++running)
       await sleep(world.clock, 100)
       running -= 1

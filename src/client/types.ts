@@ -246,8 +246,6 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
   readonly transactionTimeoutMs?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
   readonly timeout?: Duration | undefined
-  /** @deprecated Use `timeout`, which counts if both are set. */
-  readonly handlerTimeout?: Duration | undefined
   /** Closes the consumer. */
   readonly signal?: AbortSignal | undefined
   /** Default: the client's `onError`. */
@@ -357,8 +355,6 @@ export interface WorkerOptions {
   readonly concurrency?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
   readonly timeout?: Duration | undefined
-  /** @deprecated Use `timeout`, which counts if both are set. */
-  readonly handlerTimeout?: Duration | undefined
   /**
    * This worker starts at most `max` jobs in any period of the length `per`. Waiting uses no attempt. Each worker counts for itself, from
    * its own start. `max` is at most 1,000,000. Default: no limit.
@@ -367,13 +363,6 @@ export interface WorkerOptions {
    * client.work('emails', { rateLimit: { max: 10, per: '1s' } }, sendEmail)
    */
   readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
-  /**
-   * Brokers move delayed jobs to the queue when they are due. If they cannot, or have that switched off, workers do it instead.
-   * False exempts this worker, for example because its handlers block the event loop for seconds. Default: true.
-   *
-   * @deprecated Omit it, and let the brokers move delayed jobs.
-   */
-  readonly moveTimers?: boolean | undefined
   /** Closes the worker. */
   readonly signal?: AbortSignal | undefined
   /** Default: the client's `onError`. */
@@ -397,7 +386,7 @@ export type Job<T extends TopicRef = string> = RecordOf<T> & {
   readonly closing: AbortSignal
 }
 
-/** `returned`: the job went back without using an attempt. `delayed`: it waits after `RetryJob`, or for a long back-off on release 0.6.0. */
+/** `returned`: the job went back without using an attempt. `delayed`: it waits after `RetryJob`. */
 export type JobOutcome = 'completed' | 'retried' | 'rejected' | 'returned' | 'delayed'
 
 /** The members that a worker shares with a consumer. */

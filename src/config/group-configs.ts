@@ -12,7 +12,6 @@ export interface GroupConfigs {
   readonly groupDisconnectTimeoutMs: Millis
   /** `odradek.coordinator.standby.min.bytes`; -1 if disabled. The transaction coordinator uses it too. */
   readonly coordinatorStandbyMinBytes: number
-  readonly queueTimersEnable: boolean
 
   readonly groupMinSessionTimeoutMs: Millis
   readonly groupMaxSessionTimeoutMs: Millis
@@ -66,7 +65,6 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
   return {
     groupCoordinatorRebalanceProtocols: values.list('group.coordinator.rebalance.protocols'),
     groupDisconnectTimeoutMs: values.number('odradek.group.disconnect.timeout.ms'),
-    queueTimersEnable: values.boolean('odradek.queue.timers.enable'),
     coordinatorStandbyMinBytes: values.number('odradek.coordinator.standby.min.bytes'),
     groupMinSessionTimeoutMs: values.number('group.min.session.timeout.ms'),
     groupMaxSessionTimeoutMs: values.number('group.max.session.timeout.ms'),

@@ -8,7 +8,6 @@ export const bundledTags = {
   QueueQuery: 22_558,
   QueueStatus: 22_559,
   JobErrors: 22_560,
-  QueueTimers: 22_570,
   BrokerTime: 22_571,
   HoldsTimers: 22_573,
   WaitQuery: 22_600,

@@ -520,11 +520,6 @@ export const privateFields = {
     sender: 'broker',
     meaning: "The group's delivery limit, whether it has a dead-letter topic, and the session's topics that are other groups' queues.",
   },
-  QueueTimers: {
-    messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
-    sender: 'broker',
-    meaning: 'The queue has a timer topic, whose jobs the worker moves unless brokers do. It names the dead-letter topic.',
-  },
   IdlePolls: {
     messages: ['ShareFetchResponse'],
     sender: 'broker',
@@ -539,7 +534,7 @@ export const privateFields = {
   LeaderWaits: {
     messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
     sender: 'broker',
-    meaning: 'The leader decides where a failed job waits. It says whether it takes NotBefore, and whether the worker must move jobs.',
+    meaning: 'The leader decides where a failed job waits. It says whether it takes NotBefore.',
   },
   NotBefore: {
     messages: ['ShareAcknowledgeRequest'],

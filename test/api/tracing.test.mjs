@@ -170,7 +170,7 @@ test('a handler does not inherit the span that started its consumer, and a timeo
   const { client } = await setUp(t, 'slow')
   await cluster.produce('slow', [{ value: 'tea', headers: { traceparent: 'invalid' } }])
   tracer.startActiveSpan('start', () =>
-    client.consume({ topics: ['slow'], handlerTimeout: 20 }, (_, { attempt }) => attempt > 1 || new Promise(() => {})),
+    client.consume({ topics: ['slow'], timeout: 20 }, (_, { attempt }) => attempt > 1 || new Promise(() => {})),
   )
   const attempts = await spans('process slow', 2)
   assert.deepEqual(attempts.map(parentOf), [undefined, undefined])

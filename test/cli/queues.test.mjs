@@ -13,11 +13,12 @@ import { until } from '../rig/processes.mjs'
 const cluster = await startCluster({
   brokers: 3,
   console: true,
-  queues: { mail: { attempts: 3, backoff: '2s', delay: '1h', partitions: 2 } },
+  queues: { mail: { attempts: 3, backoff: '2s', partitions: 2 } },
 })
 const { bootstrapServers } = cluster
 const [admin, client] = await Promise.all([connectAdmin({ bootstrapServers }), connect({ bootstrapServers })])
 const cli = cliFor(bootstrapServers)
+await cli.ok('config set --topic mail odradek.share.delivery.delay.ms=1h')
 after(() => Promise.all([admin.close(), client.close()]).then(() => cluster.stop()))
 
 const topicNames = async () => (await admin.listTopics()).map((it) => it.name)
@@ -102,6 +103,8 @@ test('create refuses other settings and values beyond the limits, and changes no
   await refuses('new', { attempts: 25 }, /range 2 to 10 .* group.share.max.delivery.count.limit/)
   await refuses('new', { lockDuration: '1h' }, /group.share.max.record.lock.duration.ms/)
   await assert.rejects(admin.createQueue('x'.repeat(248)), { code: 'INVALID_TOPIC_EXCEPTION' })
+  await assert.rejects(admin.createQueue('new', { delay: '1m' }), { code: 'INVALID_ARGUMENT', message: /delay/ })
+  await assert.rejects(admin.createQueue('new', { jobDelays: false }), { code: 'INVALID_ARGUMENT', message: /jobDelays/ })
   await assert.rejects(admin.createQueue('new', { backof: 1 }), { code: 'INVALID_ARGUMENT', message: /Did you mean "backoff"/ })
   assert.deepEqual(await topicNames(), before)
 })
@@ -154,7 +157,7 @@ test('delete asks, removes all parts, and spares a shared dead-letter topic', as
 })
 
 test('pause and resume report their change, and purge asks', async () => {
-  assert.equal((await cli.json('queue create flow --no-job-delays')).timerTopic, null)
+  await cli.ok('queue create flow')
   assert.equal(await cli.ok('queue pause flow'), 'Paused queue flow. Running jobs continue.\n')
   assert.deepEqual(await admin.pauseQueue('flow'), { changed: false })
   assert.match(await cli.ok('queue describe flow'), /^Queue flow is paused. To resume it, run: odradek queue resume flow/m)
@@ -171,31 +174,20 @@ test('pause and resume report their change, and purge asks', async () => {
   assert.equal((await admin.describeQueue('flow')).waiting, 0)
 })
 
-test('timers waits only for a pending timer topic, and stands by while a broker moves the jobs', async () => {
-  assert.equal(await cli.ok('queue create flow --no-job-delays'), 'Queue flow already exists.\n')
-  assert.match((await cli.run('queue timers flow')).stderr, /has no timer topic.*queue create flow/)
+test('a timer topic is pending until it is asked for, and a broker moves its jobs', async () => {
+  await cli.ok('config delete --group flow odradek.queue.timers.pending')
   assert.equal((await admin.describeQueue('flow')).timerTopic, null)
   // Brokers do not describe these keys while they are unset, or after a rollback.
   await cli.ok('config delete --group flow odradek.share.rate.limit odradek.queue.timers.pending')
   assert.match((await cli.run('config delete --group flow odradek.share.rate.limt')).stderr, /There is no property/)
   await cli.ok('config set --group flow odradek.queue.timers.pending=true')
   assert.match(await cli.ok('queue describe flow'), /^Timer topic: +flow.timers \(created on first use\)$/m)
-  const abort = new AbortController()
-  const moving = cli.ok('queue timers flow', { signal: abort.signal })
-  try {
-    assert.match(await cli.ok('queue create flow --job-delays'), /wait in topic flow.timers/)
-    await client.send('flow', [
-      { value: 'soon', delay: 1 },
-      { value: 'later', delay: '1d' },
-    ])
-    await until('one job has moved', () => admin.describeQueue('flow').then((it) => it.waiting === 1 && it.delayed === 1))
-    await until('the command has joined', async () => (await admin.describeGroup('flow:timers')).members.length === 1)
-    await assert.rejects(admin.deleteQueue('flow'), { code: 'NON_EMPTY_GROUP' })
-  } finally {
-    abort.abort()
-    await moving
-  }
-  await until('the mover has left', async () => (await admin.describeGroup('flow:timers')).members.length === 0)
+  assert.match(await cli.ok('queue create flow --job-delays'), /wait in topic flow.timers/)
+  await client.send('flow', [
+    { value: 'soon', delay: 1 },
+    { value: 'later', delay: '1d' },
+  ])
+  await until('one job has moved', () => admin.describeQueue('flow').then((it) => it.waiting === 1 && it.delayed === 1))
   for (const command of ['delete flow:timers', 'reset flow:timers --to start'])
     assert.match((await cli.run(`group ${command} --dry-run`)).stderr, /repeats or skips jobs/)
 })

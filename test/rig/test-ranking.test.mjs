@@ -36,8 +36,8 @@ const expectedByChange = {
     'src/sim/client/simulation',
     'test/api/client-rolling-change',
   ],
-  'src/client/worker/mover.ts': [
-    'src/client/worker/mover',
+  'src/broker/timers/mover.ts': [
+    'src/broker/timers/mover',
     'src/sim/campaign/share/delays/simulation',
     'src/sim/combined/queues/simulation',
     'test/cli/queues',

@@ -10,7 +10,6 @@ const queueKeys = [
   'attempts',
   'backoff',
   'maxBackoff',
-  'delay',
   'lockDuration',
   'keepFinished',
   'rateLimit',
@@ -51,7 +50,6 @@ export function checkNewQueue(check: ArgumentChecks, queueName: unknown, options
     attempts: integer('attempts', ranges.attempts),
     backoffMs: duration('backoff'),
     maxBackoffMs: duration('maxBackoff'),
-    delayMs: duration('delay'),
     lockDurationMs: duration('lockDuration'),
     keepFinishedMs: duration('keepFinished'),
     rateLimit: optional(given.rateLimit, (it) => {
@@ -61,7 +59,10 @@ export function checkNewQueue(check: ArgumentChecks, queueName: unknown, options
         perMs: Math.ceil(check.duration(`rateLimit.per of ${queue}`, per, ...rateLimitRanges.perMs)),
       }
     }),
-    jobDelays: optional(given.jobDelays, (it) => check.flag(`jobDelays of ${queue}`, it)),
+    jobDelays: optional(given.jobDelays, (it) => {
+      if (it !== true) throw check.invalid(`jobDelays of ${queue}`, 'true or omitted', it)
+      return it
+    }),
     partitions: integer('partitions', ranges.partitionCount),
     replicationFactor: integer('replicationFactor', ranges.replicationFactor),
   }

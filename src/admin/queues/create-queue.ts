@@ -79,7 +79,6 @@ const stateReplicasKey = 'share.coordinator.state.topic.replication.factor'
 const consequences: ReadonlyMap<string, string> = new Map([
   [queueKeys.backoffMs, 'a failed job is retried at once'],
   [queueKeys.maxBackoffMs, 'the back-off has no maximum of its own'],
-  [queueKeys.delayMs, 'jobs are delivered without a delay'],
   [queueKeys.keepFinishedMs, 'finished jobs stay in the topic until you delete them'],
   [deadLetterKeys.copyHeaders, 'a dead job loses its headers'],
 ])
@@ -110,7 +109,6 @@ async function attemptCreation(
       throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot create queue ${name}: another client has created its topic since the plan.`)
     case 'foreign-topic':
     case 'other-settings':
-    case 'unwanted-timers':
     case 'timer-name-taken':
       throw refusal(name, plan.reason)
     case 'compatible':
@@ -126,7 +124,7 @@ async function attemptCreation(
   return {
     name,
     deadLetterTopic: facts.deadLetterTopicName,
-    timerTopic: timers.kind === 'none' || timers.kind === 'omitted' ? null : timerTopicOf(name),
+    timerTopic: timers.kind === 'omitted' ? null : timerTopicOf(name),
     created: changes.length > 0,
     ...(warning === null ? {} : { warning }),
     missing: [

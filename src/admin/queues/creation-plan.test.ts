@@ -114,7 +114,7 @@ function randomRequest(random: Prng): Request {
     attempts: maybe(3, 5),
     keepFinishedMs: maybe(0, 1_000),
     rateLimit: maybe({ max: 1, perMs: 60_000 }, { max: 2, perMs: 60_000 }),
-    jobDelays: maybe(true, false) ?? maybe(true, false),
+    jobDelays: maybe(true as const),
     converges: random.chance(0.3),
     keepsTopic: random.chance(0.1),
   }
@@ -156,7 +156,6 @@ function assertFulfils(cluster: Cluster, queue: Request): void {
   assert.ok(isWhole(cluster))
   assert.equal(cluster.group[deadLetterKeys.copyRecord], 'true')
   assert.equal(dead?.own[deadLetterKeys.topicEnable], 'true')
-  if (queue.jobDelays === false) assert.ok(!delaysJobs(cluster))
   if (queue.converges === true) return
   assert.deepEqual([topic?.own['retention.ms'], dead.own['retention.ms']], ['-1', '-1'])
   const chosenAndActual = [
@@ -182,7 +181,6 @@ function withAdvice(before: Cluster, reason: string): Cluster {
 /** A refusal has a cause in the cluster. */
 function checkRefusal(before: Cluster, queue: Request, plan: Extract<CreationPlan, { reason: string }>): void {
   if (plan.situation === 'foreign-topic') return assert.ok(name in before.topics && !isAdoptable(before, queue))
-  if (plan.situation === 'unwanted-timers') return assert.ok(delaysJobs(before) && queue.jobDelays === false)
   if (plan.situation === 'timer-name-taken') return assert.ok('jobs.timers' in before.topics && queue.jobDelays === true)
   // The first command can make the group a queue's, which then shows its other differences.
   const advised = withAdvice(before, plan.reason)
@@ -194,8 +192,7 @@ function checkTimers(before: Cluster, after: Cluster, { jobDelays }: Request, { 
   const isBlocked = !hasTimerTopic(before) && supportIn(before).kind !== 'available'
   assert.equal(kind === 'omitted', mayGainTimers && isBlocked)
   if (kind === 'omitted') return
-  assert.equal(delaysJobs(after), mayGainTimers || delaysJobs(before))
-  assert.equal(kind === 'none', !delaysJobs(after))
+  assert.ok(delaysJobs(after))
   if (jobDelays === true) assert.ok(hasTimerTopic(after))
   if (jobDelays === undefined && before.timers === 'on-first-use') assert.equal(hasTimerTopic(after), hasTimerTopic(before))
 }
@@ -257,9 +254,9 @@ test('a plan only adds parts, fulfils the request or refuses, and can be finishe
       throw new Error(`seed ${seed}: ${JSON.stringify(cluster)}`, { cause })
     }
   }
-  const refusals = ['foreign-topic', 'other-settings', 'unwanted-timers', 'timer-name-taken']
+  const refusals = ['foreign-topic', 'other-settings', 'timer-name-taken']
   const parts = ['new-queue', 'plain-topic', 'missing-topics', 'complete']
-  assert.deepEqual(met, new Set([...refusals, ...parts, 'kept', 'none', 'created', 'deferred', 'omitted', 'adopted']))
+  assert.deepEqual(met, new Set([...refusals, ...parts, 'kept', 'created', 'deferred', 'omitted', 'adopted']))
 })
 
 test('a refusal names every difference, and the command that removes it', () => {
@@ -312,8 +309,6 @@ test("a resource file's caller changes the options itself, and keeps the retenti
 })
 
 test('a conflict about job delays names its cause', () => {
-  assert.match(reasonOf(created({ name, jobDelays: true }), { name, jobDelays: false }), /with the timer topic jobs.timers$/)
-  assert.match(reasonOf(created({ name }), { name, jobDelays: false }), /with job delays.*--group jobs odradek.queue.timers.pending=false/)
   const taken = { ...emptyCluster(), topics: { 'jobs.timers': plainTopic() } }
   assert.match(reasonOf(taken, { name, jobDelays: true }), /^topic jobs.timers exists, and is no timer topic.*omit --job-delays/)
   assert.match(

@@ -74,7 +74,6 @@ export type PartChange =
 export type TimerOutcome =
   /** The timer topic exists or is pending. */
   | { readonly kind: 'kept' }
-  | { readonly kind: 'none' }
   | { readonly kind: 'created' }
   /** The group gets the mark for a pending timer topic. */
   | { readonly kind: 'deferred' }
@@ -88,8 +87,6 @@ export type CreationPlan =
   | { readonly situation: 'foreign-topic'; readonly reason: string }
   /** An existing part has other settings or counts than the request. */
   | { readonly situation: 'other-settings'; readonly reason: string }
-  /** The user declines job delays, but the queue has them. */
-  | { readonly situation: 'unwanted-timers'; readonly reason: string }
   /** The user asks for job delays, but an unrelated topic has the timer topic's name. Delayed jobs would never leave it. */
   | { readonly situation: 'timer-name-taken'; readonly reason: string }
   /** The existing parts fit. The changes add the others, in order. A complete queue needs none. */
@@ -108,13 +105,12 @@ export function planCreation(facts: CreationFacts): CreationPlan {
     return { situation: 'other-settings', reason: `it exists in part or whole, with other settings. ${differences.join(' ')}` }
 
   const timerSituation = classifyTimers(timerFactsOf(facts))
-  if (timerSituation === 'unwanted') return { situation: 'unwanted-timers', reason: unwantedTimersReason(facts) }
   if (timerSituation === 'requested' && facts.timerSupport?.kind === 'name-taken') {
     const advice = 'Choose another name, delete that topic, or omit --job-delays (jobDelays).'
     return { situation: 'timer-name-taken', reason: `topic ${timerTopicOf(facts.queue.name)} exists, and is no timer topic. ${advice}` }
   }
 
-  const timers = timerSituation === 'kept' || timerSituation === 'none' ? { kind: timerSituation } : newTimers(facts)
+  const timers = timerSituation === 'kept' ? { kind: timerSituation } : newTimers(facts)
   const changes = changesOf(facts, timers)
   assertOnlyAdds(facts, changes)
   return { situation: 'compatible', changes, timers }
@@ -122,8 +118,7 @@ export function planCreation(facts: CreationFacts): CreationPlan {
 
 /** Whether the plan needs `timerSupport`. The check takes requests and rights that other plans do without. */
 export function lacksTimers(found: FoundParts): boolean {
-  const situation = classifyTimers(timerFactsOf(found))
-  return situation === 'requested' || situation === 'default'
+  return classifyTimers(timerFactsOf(found)) !== 'kept'
 }
 
 /** Whether the plan needs `topicUse`: the topic lacks the settings of a queue, and has none of its own. */
@@ -231,11 +226,6 @@ function deadLetterDifferences({ converges, deadLetterTopicName, deadLetterTopic
   // A resource file keeps the settings that it does not list. But a topic that accepts no dead letters may belong to another application.
   if (converges && deadLetterTopic.settings.isEnabled(deadLetterKeys.topicEnable)) return []
   return settingDifferences('topic', deadLetterTopicName, deadLetterTopic.settings, wanted.dead)
-}
-
-function unwantedTimersReason({ queue, group, hasTimerTopic }: CreationFacts): string {
-  if (hasTimerTopic) return `it exists in part or whole, with the timer topic ${timerTopicOf(queue.name)}`
-  return `it exists in part or whole, with job delays. ${differenceText('group', queue.name, group, [{ name: timersPendingKey, value: 'false' }])}`
 }
 
 function settingDifferences(type: 'topic' | 'group', name: string, actual: FoundSettings, wanted: readonly Setting[]): string[] {

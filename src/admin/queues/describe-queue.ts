@@ -15,7 +15,7 @@ import { describeSharePartitions, type SharePartitionCounts } from '../groups/sh
 import { offsetsAt } from '../loss/stored-records.ts'
 import { listTransactions } from '../transactions/coordinators.ts'
 import { countDeadJobs } from './dead-jobs.ts'
-import { findQueue, findQueues, type Queue, queueKeys, Settings } from './queue.ts'
+import { deliveryDelayKey, findQueue, findQueues, type Queue, queueKeys, Settings } from './queue.ts'
 import { failureRateOf, type QueueError, recentErrorsOf } from './recent-outcomes.ts'
 import { stallText } from './stall-text.ts'
 import { findVisibleTimerTopic } from './timer-topic.ts'
@@ -68,7 +68,7 @@ export interface QueueSummary extends Queue {
 
 export interface QueueDescription extends QueueSummary {
   /** Null for a setting that is off, or that the cluster does not report. */
-  readonly settings: Readonly<Record<keyof typeof queueKeys, number | null>>
+  readonly settings: Readonly<Record<keyof typeof queueKeys | 'delayMs', number | null>>
   readonly rateLimit: QueueRateLimit | null
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly Pick<GroupMember, 'memberId' | 'clientId' | 'host'>[]
@@ -98,17 +98,17 @@ export async function listQueues(client: AdminClient): Promise<QueueSummary[]> {
 export async function describeQueue(client: AdminClient, name: string): Promise<QueueDescription> {
   const { group, ...queue } = await findQueue(client, name)
   const [{ summary, partitions, workers }, topic] = await Promise.all([summarize(client, queue), Settings.of(client, 'topic', name)])
-  const read = (from: Settings, option: keyof typeof queueKeys): number | null => {
-    const value = Number(from.get(queueKeys[option]) ?? -1)
+  const read = (from: Settings, key: string): number | null => {
+    const value = Number(from.get(key) ?? -1)
     return value >= 0 ? value : null
   }
   const settings = {
-    attempts: read(group, 'attempts'),
-    backoffMs: read(group, 'backoffMs'),
-    maxBackoffMs: read(group, 'maxBackoffMs') ?? (read(group, 'backoffMs') ? maxBackoffMsDefault : null),
-    delayMs: read(topic, 'delayMs'),
-    lockDurationMs: read(group, 'lockDurationMs'),
-    keepFinishedMs: read(topic, 'keepFinishedMs'),
+    attempts: read(group, queueKeys.attempts),
+    backoffMs: read(group, queueKeys.backoffMs),
+    maxBackoffMs: read(group, queueKeys.maxBackoffMs) ?? (read(group, queueKeys.backoffMs) ? maxBackoffMsDefault : null),
+    delayMs: read(topic, deliveryDelayKey),
+    lockDurationMs: read(group, queueKeys.lockDurationMs),
+    keepFinishedMs: read(topic, queueKeys.keepFinishedMs),
   }
   const members = (workers ?? []).map(({ memberId, clientId, host }) => ({ memberId, clientId, host }))
   const rateLimit = parseRateLimit(group.get(rateLimitKey))

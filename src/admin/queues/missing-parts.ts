@@ -12,8 +12,8 @@ export interface TimerFacts {
   readonly hasQueueGroup: boolean
   /** `pending`: a group setting lets the brokers create the topic for the first delayed job. */
   readonly timerTopic: 'missing' | 'pending' | 'exists'
-  /** The user's choice about the timer topic, if any. */
-  readonly jobDelays: boolean | undefined
+  /** The user asks for the timer topic now. */
+  readonly jobDelays: true | undefined
 }
 
 export interface PartFacts extends TimerFacts {
@@ -32,10 +32,6 @@ export type PartSituation =
 export type TimerSituation =
   /** The timer topic exists or is pending, and stays so. */
   | 'kept'
-  /** There is none, and the user declines it. */
-  | 'none'
-  /** It exists or is pending, against the user's choice. It may hold delayed jobs, so the caller refuses. */
-  | 'unwanted'
   /** The user asks for it, so it is created at once. */
   | 'requested'
   /** `queue create` adds it without a request, if possible on first use. A resource file leaves an existing queue without it. */
@@ -49,7 +45,6 @@ export function classifyParts(facts: PartFacts): PartSituation {
 }
 
 export function classifyTimers({ hasTopic, hasQueueGroup, timerTopic, jobDelays }: TimerFacts): TimerSituation {
-  if (jobDelays === false) return timerTopic === 'missing' ? 'none' : 'unwanted'
   if (timerTopic === 'exists') return 'kept'
   if (jobDelays === true) return 'requested'
   const isQueue = hasTopic && hasQueueGroup

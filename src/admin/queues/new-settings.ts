@@ -39,9 +39,7 @@ export function settingsOf(
   }
   return {
     topic: [
-      ...[...keepsRecords, ...option('keepFinishedMs', keepFinishedMsDefault), ...option('delayMs')].filter(
-        (it) => !queue.config?.has(it.name),
-      ),
+      ...[...keepsRecords, ...option('keepFinishedMs', keepFinishedMsDefault)].filter((it) => !queue.config?.has(it.name)),
       ...Array.from(chosenConfig(queue), ([name, value]) => ({ name, value })),
     ],
     group: [

@@ -17,7 +17,6 @@ export interface QueueOptions {
   readonly attempts?: number | undefined
   readonly backoffMs?: Millis | undefined
   readonly maxBackoffMs?: Millis | undefined
-  readonly delayMs?: Millis | undefined
   readonly lockDurationMs?: Millis | undefined
   readonly keepFinishedMs?: Millis | undefined
 }
@@ -27,8 +26,8 @@ export interface NewQueue extends QueueOptions {
   readonly rateLimit?: QueueRateLimit | undefined
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
-  /** Whether to create the timer topic now. By default, a new queue gets it on first use, and an existing one stays as it is. */
-  readonly jobDelays?: boolean | undefined
+  /** Creates the timer topic now. By default, a new queue gets it on first use, and an existing one stays as it is. */
+  readonly jobDelays?: true | undefined
   /** Settings of the queue's topic, over those that the options give. Null leaves a key unset. */
   readonly config?: ReadonlyMap<string, string | null> | undefined
   /** The same for the dead-letter topic. */
@@ -40,10 +39,12 @@ export const queueKeys = {
   attempts: 'share.delivery.count.limit',
   backoffMs: 'odradek.share.retry.backoff.ms',
   maxBackoffMs: 'odradek.share.retry.backoff.max.ms',
-  delayMs: 'odradek.share.delivery.delay.ms',
   lockDurationMs: 'share.record.lock.duration.ms',
   keepFinishedMs: 'odradek.share.finished.retention.ms',
 } as const satisfies Record<keyof QueueOptions, string>
+
+/** A topic setting that holds back every job of a queue. No option stands for it. */
+export const deliveryDelayKey = 'odradek.share.delivery.delay.ms'
 
 /** The group keys that a queue's options stand for. */
 export const groupOptionKeys: readonly string[] = [

@@ -11,7 +11,7 @@ export function stallText(reason: StallReason, producerId: number | null, transa
     case 'state-writes':
       return 'its leader cannot store the outcomes of jobs, or the use of its rate limit. Restore the replicas of __share_group_state, and search the log for share-state-write-failed.'
     case 'timers-overdue':
-      return 'no process moves its delayed jobs in time. Search the broker logs for queue-mover-failed. Upgrade brokers of release 0.6.0, and remove odradek.queue.timers.enable=false. After an interrupted purge, run "odradek queue resume".'
+      return 'no broker moves its delayed jobs in time. Search the broker logs for queue-mover-failed. On release 0.8.0, remove odradek.queue.timers.enable=false. After an interrupted purge, run "odradek queue resume".'
     case 'open-transaction':
       return transactionalId === null
         ? `jobs wait behind the open transaction of producer ${producerId}. Find it with "odradek cluster transaction list", and end or abort it.`

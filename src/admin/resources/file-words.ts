@@ -2,7 +2,7 @@
 import { parseRateLimit, rateLimitKey } from '../../config/queue-rate-limit.ts'
 import { durationText, sizeText, withUnit } from '../../config/value-units.ts'
 import { keepFinishedMsDefault } from '../../protocol/queues/part-configs.ts'
-import { queueKeys } from '../queues/queue.ts'
+import { deliveryDelayKey, queueKeys } from '../queues/queue.ts'
 import type { Declaration, DeclaredConfig, DeclaredQueue, DeclaredTopic } from './declared.ts'
 import type { Change } from './step.ts'
 
@@ -16,6 +16,7 @@ type NewSettings = Pick<DeclaredTopic, 'partitions' | 'replicationFactor'> & { r
 const optionByKey = new Map<string, string>([
   ...Object.entries(queueKeys).map(([option, key]) => [key, option.replace(/Ms$/, '')] as const),
   [rateLimitKey, 'rateLimit'],
+  [deliveryDelayKey, 'delay'],
 ])
 
 /** A queue's file may also set an option's key under `config`. */
@@ -29,10 +30,9 @@ export function shownNewTopic(subject: Subject, { partitions, replicationFactor,
 
 /** `groupOptions` include their defaults. */
 export function shownNewQueue(subject: Subject, queue: DeclaredQueue, groupOptions: DeclaredConfig): string[] {
-  const { keepFinishedMs = keepFinishedMsDefault, delayMs, jobDelays, config = [], deadLetterConfig = [] } = queue
+  const { keepFinishedMs = keepFinishedMsDefault, jobDelays, config = [], deadLetterConfig = [] } = queue
   const options = new Map<string, Value>([
     ...groupOptions,
-    [queueKeys.delayMs, delayMs],
     [queueKeys.keepFinishedMs, keepFinishedMs],
     ['jobDelays', jobDelays?.toString()],
     ...config,

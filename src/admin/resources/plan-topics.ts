@@ -177,8 +177,6 @@ function addQueueSteps(planning: TopicPlanning, queue: DeclaredQueue): void {
       return
     case 'not-a-queue':
       return draft.refuse(queue, `Topic ${name} is not a queue. To delete it, list it under "topics".`)
-    case 'unwanted-timers':
-      return draft.refuse(queue, `Queue ${name} has job delays, and may hold delayed jobs. Remove "jobDelays".`)
     case 'removal':
       return void draft.steps.push(removalStep(subjectOf(queue), plan.topics, state.topics.get(name)?.id))
     case 'new-queue':

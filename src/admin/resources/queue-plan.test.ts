@@ -27,7 +27,6 @@ const ownOf = (settings: readonly Setting[]): Own => Object.fromEntries(settings
 const hasQueueGroup = ({ group }: Cluster): boolean => Boolean(group[deadLetterKeys.topicName])
 const deadLetterName = (cluster: Cluster): string => cluster.group[deadLetterKeys.topicName] || cluster.deadLetterTopic
 const hasTimerTopic = ({ topics }: Cluster): boolean => topics['jobs.timers']?.[timersKey] !== undefined
-const delaysJobs = (cluster: Cluster): boolean => hasTimerTopic(cluster) || cluster.group[timersPendingKey] === 'true'
 const partsIn = (cluster: Cluster): string[] => [deadLetterName(cluster), ...(hasTimerTopic(cluster) ? ['jobs.timers'] : [])]
 
 function factsOf(cluster: Cluster): QueueFacts {
@@ -86,7 +85,7 @@ function randomQueue(random: Prng): DeclaredQueue {
     backoffMs: maybe(0, 5),
     lockDurationMs: maybe(20_000),
     keepFinishedMs: maybe(0, 1_000),
-    jobDelays: maybe(true, false),
+    jobDelays: maybe(true as const),
     config: maybe(layer({ 'flush.ms': '1' }), layer({ 'retention.ms': '5' }), layer({ 'retention.ms': '-1' })),
     deadLetterConfig: maybe(layer({ 'retention.ms': '7' }), layer({ 'retention.ms': null })),
   }
@@ -115,9 +114,6 @@ function checkAbsence(cluster: Cluster, plan: QueuePlan): void {
 
 function checkPresence(before: Cluster, queue: DeclaredQueue, plan: QueuePlan): void {
   const converges = queue.ifExists === undefined
-  const isConflict = converges && queue.jobDelays === false && delaysJobs(before)
-  assert.equal(plan.situation === 'unwanted-timers', isConflict)
-  if (isConflict) return
   assert.ok('updates' in plan)
   const after = updated(before, plan)
   if (!converges) assert.deepEqual(after, before)
@@ -183,7 +179,7 @@ test('a plan reaches the declared queue, changes nothing else, and names its los
       throw new Error(`seed ${seed}: ${JSON.stringify({ cluster, queue })}`, { cause })
     }
   }
-  const withoutUpdates = ['already-absent', 'not-a-queue', 'removal', 'unwanted-timers']
+  const withoutUpdates = ['already-absent', 'not-a-queue', 'removal']
   assert.deepEqual(met, new Set([...withoutUpdates, 'new-queue', 'plain-topic', 'missing-topics', 'complete']))
 })
 

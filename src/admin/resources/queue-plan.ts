@@ -12,7 +12,7 @@ import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { keepsRecords } from '../../protocol/queues/part-configs.ts'
-import { classifyParts, classifyTimers, type PartFacts } from '../queues/missing-parts.ts'
+import { classifyParts, type PartFacts } from '../queues/missing-parts.ts'
 import { newDeadLetterTopicName, type Setting, settingsOf } from '../queues/new-settings.ts'
 import { groupOptionKeys, queueKeys } from '../queues/queue.ts'
 import type { DeclaredConfig, DeclaredQueue } from './declared.ts'
@@ -51,8 +51,6 @@ export type QueuePlan =
   | { readonly situation: 'not-a-queue' }
   /** `absent` deletes the queue. Older brokers name no parts, so the deletion itself finds and counts its topics again. */
   | { readonly situation: 'removal'; readonly topics: readonly string[] }
-  /** Refused: the file declines job delays, but the queue may hold delayed jobs. */
-  | { readonly situation: 'unwanted-timers' }
   /** The topic is created, with each other missing part. `options` are those of the group. */
   | ({ readonly situation: 'new-queue'; readonly options: ConfigLayer } & Updates)
   /**
@@ -87,14 +85,11 @@ function planAbsence(name: string, { topics, group }: QueueFacts): QueuePlan {
 
 function planPresence(queue: DeclaredQueue, facts: QueueFacts): QueuePlan {
   const converges = queue.ifExists === undefined
-  const parts = partsOf(queue, facts)
-  if (converges && classifyTimers(parts) === 'unwanted') return { situation: 'unwanted-timers' }
-
   const wanted = wantedSettings(queue, facts)
   const common = converges
     ? { updates: updatesOf(queue, facts, wanted), warnings: [...retentionWarnings(queue), ...unusualWarnings(queue, wanted)] }
     : { updates: [], warnings: retentionWarnings(queue) }
-  const situation = classifyParts(parts)
+  const situation = classifyParts(partsOf(queue, facts))
   switch (situation) {
     case 'new-queue':
       return { situation, ...common, options: wanted.options }

@@ -43,8 +43,6 @@ export class ChangeRecorder implements RecentChanges {
   since: Timestamp | null = null
   /** From the latest heartbeat response. */
   sessionExtensionMs: Millis = 0
-  /** `odradek.queue.timers.enable` */
-  hasMovers = (): boolean => true
   /** The brokers that have become unreachable, and that no entry names yet. */
   private readonly unreachable = new Map<NodeId, Millis>()
   private readonly switches = new SwitchTracker()
@@ -181,7 +179,7 @@ export class ChangeRecorder implements RecentChanges {
     const switchSteps = this.switches.stepsOf(image, isFromSnapshot ? null : changes)
     if (controller === null && brokers.length + partitions.length + deletedTopics.length + switchSteps.length === 0) return
     const moves = moveStarts(changes, image)
-    const newMovers = this.hasMovers() ? newMoversOf(image, partitions) : []
+    const newMovers = newMoversOf(image, partitions)
     const { sessionExtensionMs } = this
     const isolation = controller !== null || brokers.some((it) => it.id === this.nodeId) ? this.takeIsolation() : {}
     this.keep({

@@ -1,7 +1,6 @@
 import type { OdradekError } from '../../base/odradek-error.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
-import { type MovedQueue, partitionBytesMax, runMover } from '../../client/worker/mover.ts'
 import { interBrokerSecurity } from '../../config/node-security.ts'
 import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
@@ -9,6 +8,7 @@ import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { clientIdOf } from '../../protocol/senders.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { withLocalRoute } from '../channels/local-route.ts'
+import { type MovedQueue, partitionBytesMax, runMover } from './mover.ts'
 import { SessionWatcher } from './session-watcher.ts'
 
 export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings' | 'clusterClock'>
@@ -57,7 +57,7 @@ export class MoverClient {
     const { context, view, fetcher } = this
     const isCurrent = (topicId: string): boolean => context.view.image.topics.byName(timerTopicOf(queue.name))?.id === topicId
     const now = (): Timestamp | null => (context.clusterClock.isConfirmed() ? context.clusterClock.earliest() : null)
-    return runMover(view.client, queue, { ...options, view, host: { fetcher, isCurrent, topicAgeMs, now } })
+    return runMover(view, queue, { ...options, host: { fetcher, isCurrent, topicAgeMs, now } })
   }
 
   /** Never rejects. */

@@ -5,20 +5,18 @@ import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { startCluster } from '../../client/fixture.test.ts'
 import { IncidentFold } from '../../admin/incidents/fold.ts'
-import { findGroup } from '../../admin/groups/describe-group.ts'
 import { listGroups } from '../../admin/groups/list-groups.ts'
 import { changeConfigs } from '../../admin/propagation.ts'
 import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
 import { purgeQueue } from '../../admin/queues/purge-queue.ts'
 import { alterQuotas } from '../../admin/quotas.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
-import { OdradekError } from '../../base/odradek-error.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
-import { runMover } from '../../client/worker/mover.ts'
 import { moverHostOf } from '../metadata/mover-placement.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { loseStateFrom, stateLogEnd } from '../../sim/transaction-loss/cluster.ts'
 import { describeQueue } from '../../admin/queues/describe-queue.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
   const failures: string[] = []
@@ -51,13 +49,8 @@ async function start(options: Parameters<typeof startCluster>[0] = {}) {
       assert.ok(lateMs >= 0 && lateMs <= lateMsMax, `job ${key} is ${lateMs} ms late`)
     }
   }
-  const startOtherMover = (): void =>
-    void runMover(world.admin(), { name: 'jobs', deadLetterTopic: 'dlq.jobs' }, { signal: new AbortController().signal, onError() {} })
-  /** The number of partitions of each member that is no broker. */
-  const otherShares = async () =>
-    (await run(findGroup(admin, 'jobs:timers')))?.members.map((it) => it.assignment.flatMap((own) => own.partitions).length)
   const broker = (id: number) => world.node(id).incarnation?.broker ?? assert.fail('the broker is down')
-  return { ...cluster, failures, startOtherMover, otherShares, broker, client, consumer, arrived, dueTimes, send, expectAll }
+  return { ...cluster, failures, broker, client, consumer, arrived, dueTimes, send, expectAll }
 }
 
 test('jobs come due without a worker, and carry their due time, whatever the default quotas', async () => {
@@ -110,32 +103,20 @@ test('a mover that a recovery has fenced continues', async () => {
   await expectAll(10_000)
 })
 
-test('another member gets partitions only while the brokers are switched off', async () => {
-  const { admin, run, send, expectAll, startOtherMover, otherShares } = await start()
-  startOtherMover()
-  for (const [value, share] of [
-    ['true', 0],
-    ['false', 26],
-    ['true', 0],
-  ] as const) {
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`jobs come due although odradek.queue.timers.enable is false, and the key can be deleted (${quorum})`, async () => {
+    const name = 'odradek.queue.timers.enable'
+    const { world, admin, run, send, expectAll } = await start({ quorum, properties: { [name]: 'false' } })
+    const stored = () => world.image().configs.of(ResourceType.BROKER, '').get(name)
+    await run(changeConfigs(admin, { type: 'broker', name: '', changes: [{ name, value: 'false', operation: 'set' }] }))
+    await world.stop(1)
+    await world.startAll()
     await send(100, 2_000)
-    await run(
-      changeConfigs(admin, { type: 'broker', name: '', changes: [{ name: 'odradek.queue.timers.enable', value, operation: 'set' }] }),
-    )
-    await expectAll(2_000)
-    assert.deepEqual(await otherShares(), [share])
-  }
-})
-
-test('a broker whose moves fail leaves the partitions to another member', async (t) => {
-  const { send, expectAll, startOtherMover, otherShares, failures } = await start()
-  startOtherMover()
-  const sendOffsets = t.mock.method(TransactionalProducer.prototype, 'sendOffsets')
-  sendOffsets.mock.mockImplementationOnce(() => Promise.reject(new OdradekError('POLICY_VIOLATION', 'refused')))
-  await send(2_000, 4_000)
-  await expectAll(2_500)
-  assert.deepEqual([await otherShares(), failures.length], [[26], 1])
-})
+    await expectAll(10_000)
+    assert.equal(stored(), 'false')
+    await run(changeConfigs(admin, { type: 'broker', name: '', changes: [{ name, operation: 'delete' }] }))
+    assert.equal(stored(), undefined)
+  })
 
 test("a new coordinator waits neither for a killed mover's session nor for its transaction", async (t) => {
   const { world, until, send, expectAll, broker, arrived } = await start({ brokers: 3 })

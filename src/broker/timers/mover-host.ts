@@ -4,14 +4,13 @@ import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, NEVER, NO_NODE, partitionName } from '../../base/units.ts'
-import type { MovedQueue } from '../../client/worker/mover.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
-import { moverGroupOf, timerTopicOf, timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
+import { timerTopicOf, timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
 import { reasonToWait } from '../api/groups/mover-heartbeats.ts'
-import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { acceptsMoves, moverHostOf } from '../metadata/mover-placement.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
+import type { MovedQueue } from './mover.ts'
 import type { MoverClient, MoverContext } from './mover-client.ts'
 import { deadLetterTopicOfQueue, queueOfTimerTopic } from '../metadata/queues.ts'
 import { destinationOf } from '../share/dead-letters/destination.ts'
@@ -27,8 +26,6 @@ interface Plan extends MovedQueue {
 }
 
 const checkIntervalMs: Millis = 1_000
-/** A failing mover leaves the partitions to the group's other members for this long. */
-const yieldMs: Millis = 60_000
 const warnings = { intervalMs: 60_000, linesMax: 20 }
 
 /**
@@ -37,20 +34,17 @@ const warnings = { intervalMs: 60_000, linesMax: 20 }
  */
 export class MoverHost {
   private readonly context: MoverContext
-  private readonly groups: Pick<GroupCoordinator, 'readersOf'>
   private readonly task: RepeatingTask
   /** The topics that are named like timer topics, with the time of their creation if this broker has seen it. */
   private topics = new Map<string, Millis>()
   private readonly movers = new Map<string, Plan & { readonly abort: AbortController; readonly closed: Promise<void> }>()
-  private readonly yieldsUntil = new Map<string, Millis>()
   private readonly limiter = new LogRateLimiter(warnings.intervalMs, warnings.linesMax)
   private module: MoverModule | undefined
   private client: MoverClient | null = null
   private errors = 0
 
-  constructor(context: MoverContext, groups: MoverHost['groups'], preloaded?: MoverModule) {
+  constructor(context: MoverContext, preloaded?: MoverModule) {
     this.context = context
-    this.groups = groups
     this.module = preloaded
     this.task = new RepeatingTask(context.ports, 'Starting the movers of delayed jobs', () => this.reconcile())
   }
@@ -84,10 +78,8 @@ export class MoverHost {
   }
 
   private async reconcile(): Promise<Millis> {
-    const { view, config, ports, clusterClock } = this.context
+    const { view, config, clusterClock } = this.context
     clusterClock.update([...this.topics.keys()].some((it) => queueOfTimerTopic(view.image, it) !== null))
-    for (const [queue, until] of this.yieldsUntil)
-      if (ports.clock.mono() >= until || this.memberCount(queue) === 0) this.yieldsUntil.delete(queue)
     const plans = new Map([...this.topics.keys()].flatMap((it) => this.planOf(it) ?? []).map((it) => [it.name, it]))
     for (const { name, version, abort } of this.movers.values()) if (plans.get(name)?.version !== version) abort.abort()
     const endpoint = view.interBrokerEndpoint(config.nodeId)
@@ -109,10 +101,10 @@ export class MoverHost {
   private planOf(topic: string): Plan | null {
     const { image, config, isSuspended } = this.context.view
     const name = queueOfTimerTopic(image, topic)
-    if (name === null || !config.queueTimersEnable || isSuspended || moverHostOf(image, name) !== config.nodeId) return null
+    if (name === null || isSuspended || moverHostOf(image, name) !== config.nodeId) return null
     const named = deadLetterTopicOfQueue(image, name)
     if (named === null || !acceptsMoves(image, name) || reasonToWait(image, name) !== null) return null
-    if (this.yieldsUntil.has(name) || this.client?.isInOtherCluster === true) return null
+    if (this.client?.isInOtherCluster === true) return null
     // The group's setting could name any topic, and the mover writes with the broker's rights.
     const destination = destinationOf(image, this.context.settings, name, 0)
     const isAllowed = destination.type === 'ready' || (destination.type === 'blocked' && destination.problem.mayPass === true)
@@ -153,12 +145,7 @@ export class MoverHost {
   private onError(queue: string, { code, message }: OdradekError): void {
     const { log, clock } = this.context.ports
     this.errors += 1
-    if (this.memberCount(queue) > 1) this.yieldsUntil.set(queue, clock.mono() + yieldMs)
     if (this.limiter.admit(clock.mono(), `${queue} ${code}`))
       log.write('warn', 'queue-mover-failed', `The mover of queue ${quoted(queue)} reports ${code}: ${message}`, { groupId: queue })
-  }
-
-  private memberCount(queue: string): number {
-    return this.groups.readersOf(moverGroupOf(queue), [timerTopicOf(queue)])?.length ?? 0
   }
 }

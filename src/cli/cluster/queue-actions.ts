@@ -17,11 +17,10 @@ export interface CreateFlags extends DryRunFlags {
   readonly attempts?: number
   readonly backoff?: Millis
   readonly maxBackoff?: Millis
-  readonly delay?: Millis
   readonly lockDuration?: Millis
   readonly keepFinished?: Millis
   readonly rateLimit?: QueueRateLimit
-  readonly jobDelays?: boolean
+  readonly jobDelays?: true
   readonly partitions?: number
   readonly replicationFactor?: number
 }
@@ -31,7 +30,6 @@ export async function create(context: Context, name: string, flags: CreateFlags)
   const times = {
     backoffMs: flags.backoff,
     maxBackoffMs: flags.maxBackoff,
-    delayMs: flags.delay,
     lockDurationMs: flags.lockDuration,
     keepFinishedMs: flags.keepFinished,
   }

@@ -2,17 +2,10 @@
 import { counted } from '../../admin/counted.ts'
 import { setQueuePaused } from '../../admin/queues/pause-queue.ts'
 import { countPurge, purgeQueue } from '../../admin/queues/purge-queue.ts'
-import { findQueue } from '../../admin/queues/queue.ts'
 import { previewRetryNow, retryNow } from '../../admin/queues/retry-now.ts'
-import { findTimerTopic } from '../../admin/queues/timer-topic.ts'
-import { runMover } from '../../client/worker/mover.ts'
-import { timersPendingKey } from '../../protocol/queues/job-timers.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
-import { CommandError, type Context } from './context.ts'
+import type { Context } from './context.ts'
 import type { DryRunFlags } from './queue-actions.ts'
-import { isRetriableError } from '../../network/client/admin-error.ts'
-
-const timerTopicCheckMs = 1_000
 
 export async function pause(context: Context, name: string): Promise<void> {
   const { changed } = await setQueuePaused(context.client, name, true)
@@ -44,26 +37,4 @@ export async function purge(context: Context, name: string, { dryRun }: DryRunFl
     loss = noteFinalLoss(context, loss, await purgeQueue(client, name))
   }
   context.print({ name, purged: !dryRun, loss }, () => [`${dryRun ? 'Would purge' : 'Purged'} queue ${name}. Dead jobs stay.`])
-}
-
-/** Runs until a signal, which is its normal end. */
-export async function timers(context: Context, name: string): Promise<void> {
-  const { client, signal } = context
-  const { deadLetterTopic, group } = await findQueue(client, name)
-  const isMissing = (await findTimerTopic(client, name)) === null
-  if (isMissing && !group.isEnabled(timersPendingKey))
-    throw new CommandError(`Queue ${name} has no timer topic. To add it, run: ${context.commandLine('queue create', name)}`)
-  context.note(`Moving the delayed jobs of queue ${name} when they are due, unless a broker does it. Press Ctrl-C to stop.`)
-  try {
-    if (isMissing) context.note(`Queue ${name} has no timer topic yet. Waiting for it.`)
-    while ((await findTimerTopic(client, name).catch(nullIfRetriable)) === null) await client.sleep(timerTopicCheckMs)
-  } catch (error) {
-    if (!signal.aborted) throw error
-  }
-  await runMover(context.newClient(), { name, deadLetterTopic }, { signal, onError: (error) => context.note(`Warning: ${error.message}`) })
-}
-
-function nullIfRetriable(error: unknown): null {
-  if (!isRetriableError(error)) throw error
-  return null
 }

@@ -22,7 +22,6 @@ export function addQueueCommands(program: Command, run: Run): void {
     .option('--attempts <n>', 'deliveries of a job before it is dead (default: 10)', integerParser(...ranges.attempts))
     .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 30s)', parseDurationOrZero)
     .option('--max-backoff <duration>', 'longest pause between two attempts (default: 15m)', parseDurationOrZero)
-    .option('--delay <duration>', 'deprecated: delay every job; send jobs with a delay instead', parseDurationOrZero)
     .option(
       '--rate-limit <n/period>',
       'most jobs that all workers together get in any period, such as 10/1m (default: none)',
@@ -30,8 +29,7 @@ export function addQueueCommands(program: Command, run: Run): void {
     )
     .option('--lock-duration <duration>', 'time after which the job of a silent worker goes to another one', parseDurationOrZero)
     .option('--keep-finished <duration>', 'age at which finished jobs are deleted (default: 1d)', parseDurationOrZero)
-    .option('--job-delays', 'deprecated: create the timer topic now instead of on first use')
-    .option('--no-job-delays', 'deprecated: create the queue without a timer topic')
+    .option('--job-delays', 'create the timer topic now instead of on first use')
     .option('-p, --partitions <n>', "number of partitions (default: the brokers' num.partitions)", integerParser(...ranges.partitionCount))
     .option(
       '-r, --replication-factor <n>',
@@ -114,10 +112,6 @@ export function addQueueCommands(program: Command, run: Run): void {
     .addOption(allowLossOption())
     .addOption(yesOption())
     .action((name: string, flags: DryRunFlags, command: Command) => run(command, async (it) => (await control()).purge(it, name, flags)))
-
-  clusterCommand(queue, 'timers', 'deprecated: move delayed jobs while no broker does, until interrupted')
-    .argument('<queue>', 'name of the queue')
-    .action((name: string, _flags: unknown, command: Command) => run(command, async (it) => (await control()).timers(it, name)))
 
   clusterCommand(queue, 'delete', 'delete a queue that has no workers, with all its jobs; asks first')
     .argument('<queue>', 'name of the queue')

@@ -24,7 +24,7 @@ const batchSizeMax = 100_000
 const concurrencyMax = 100_000
 /** A worker keeps the time of each start in the window. */
 const rateLimitMax = 1_000_000
-const workKeys = ['concurrency', 'timeout', 'handlerTimeout', 'rateLimit', 'moveTimers', 'signal', 'onError'] as const
+const workKeys = ['concurrency', 'timeout', 'rateLimit', 'signal', 'onError'] as const
 const consumeKeys = [
   'group',
   'topics',
@@ -43,7 +43,6 @@ const consumeKeys = [
   'exactlyOnce',
   'transactionTimeoutMs',
   'timeout',
-  'handlerTimeout',
   'signal',
   'onError',
 ] as const
@@ -92,11 +91,8 @@ function checkTopics(topics: unknown, { allowsPatterns = false } = {}): string[]
   return names
 }
 
-function checkTimeouts({ timeout, handlerTimeout }: Readonly<Record<string, unknown>>) {
-  return {
-    timeout: optional(timeout, (it) => check.duration('timeout', it, 1)),
-    handlerTimeout: optional(handlerTimeout, (it) => check.duration('handlerTimeout', it, 1)),
-  }
+function checkTimeout(value: unknown): number | undefined {
+  return optional(value, (it) => check.duration('timeout', it, 1))
 }
 
 /** The difference to a date that has just passed is negative. */
@@ -117,11 +113,10 @@ export function checkWork({ queue, options }: WorkCall): WorkOptions {
   optional(given.concurrency, (it) => check.integer('concurrency', it, 1, concurrencyMax))
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))
-  check.flag('moveTimers', given.moveTimers)
   return {
     ...(given as WorkOptions),
     rateLimit: optional(given.rateLimit, checkRateLimit),
-    ...checkTimeouts(given),
+    timeout: checkTimeout(given.timeout),
   }
 }
 
@@ -161,7 +156,7 @@ export function checkConsume(options: unknown): ConsumeOptions {
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))
   const sessionTimeout = optional(given.sessionTimeout, (it) => check.duration('sessionTimeout', it, 1))
-  return { ...(given as ConsumeOptions), sessionTimeout, ...checkTimeouts(given) }
+  return { ...(given as ConsumeOptions), sessionTimeout, timeout: checkTimeout(given.timeout) }
 }
 
 function checkPosition(name: string, value: unknown): SeekTarget['offset'] {

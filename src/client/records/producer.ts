@@ -435,7 +435,7 @@ export class Producer {
       const message = `Cannot produce to topic ${topic.name}: ${noPartition(partition, count)}.`
       return delivery.onFailed(index, new AdminError('UNKNOWN_TOPIC_OR_PARTITION', message), 'no', true)
     }
-    if (record.isDeadLetter === true || record.isCopy === true) topic.takesCopies = true
+    if (record.isDeadLetter === true) topic.takesCopies = true
     const queue = (topic.queues[partition] ??= new PartitionQueue(topic, partition))
     if (queue.batches.length === 0) this.active.add(queue)
     queue.append(record, sizeBytes, timestamp, delivery, index)

@@ -32,8 +32,6 @@ export interface RecordToProduce extends RecordContent {
   readonly timestamp?: Timestamp | undefined
   /** The default partitioner replaces one that fails, because the record's source partition waits for it. */
   readonly isDeadLetter?: boolean | undefined
-  /** The record repeats a stored one, as a dead letter does. See `TopicSettings.takesCopies`. */
-  readonly isCopy?: boolean | undefined
 }
 
 /** A record cannot be parsed or cannot be produced. The records before it are not affected. */

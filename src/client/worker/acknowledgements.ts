@@ -14,7 +14,7 @@ export interface PartitionResult {
   readonly error: AdminError | null
 }
 
-const acknowledgeTypes = { gap: 0, completed: 1, delayed: 1, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
+const acknowledgeTypes = { gap: 0, completed: 1, delayed: 2, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
 
 /** The broker refuses all acknowledgements of a partition if it does not hold one of them. */
 export function isAboutOneJob({ code }: AdminError): boolean {
@@ -56,8 +56,8 @@ export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: read
 
 export function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
   const batches: { firstOffset: Offset; lastOffset: Offset; acknowledgeTypes: [number] }[] = []
-  for (const { offset, outcome, notBeforeMs } of jobs.toSorted((a, b) => a.offset - b.offset)) {
-    const type = acknowledgeTypes[isRenewal ? 'renew' : notBeforeMs === null ? outcome : 'retried']
+  for (const { offset, outcome } of jobs.toSorted((a, b) => a.offset - b.offset)) {
+    const type = acknowledgeTypes[isRenewal ? 'renew' : outcome]
     const last = batches.at(-1)
     if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
     else batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })

@@ -17,7 +17,7 @@ import type { ClientEvent, Job } from '../types.ts'
 const never = new Promise<void>(() => {})
 
 /** One partition with `jobs` jobs. Runs and outcomes are recorded as "offset/attempt". */
-async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = undefined as number | undefined } = {}) {
+async function start({ brokers = 1, jobs = 1, attempts = 2, timeout = undefined as number | undefined } = {}) {
   const cluster = await startCluster({ brokers, properties: { 'share.coordinator.state.topic.min.isr': '1' } })
   const { world } = cluster
   await cluster.configure('group', 'g', { 'share.delivery.count.limit': String(attempts), 'share.record.lock.duration.ms': '15000' })
@@ -45,7 +45,7 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
   await send(jobs)
   const work = async (concurrency: number, handle: (job: Job, host: SimulatedProcess) => unknown, tracker?: CallTracker) => {
     const { host, client } = await open(tracker)
-    return client.work({ group: 'g', topics: ['jobs'], concurrency, handlerTimeout }, (job) => {
+    return client.work({ group: 'g', topics: ['jobs'], concurrency, timeout }, (job) => {
       runs.push(`${job.offset}/${job.attempt}`)
       return handle(job, host)
     })
@@ -270,7 +270,7 @@ test('handlers that together compute for longer than the lock run once each', as
 })
 
 test('a retry waits for the call that has timed out, and then gets the whole timeout', async () => {
-  const { world, work, runs, completed } = await start({ handlerTimeout: 500 })
+  const { world, work, runs, completed } = await start({ timeout: 500 })
   await work(2, async ({ attempt }, host) => {
     await sleep(host, attempt === 1 ? 900 : 400)
     runs.push('end')
@@ -281,14 +281,14 @@ test('a retry waits for the call that has timed out, and then gets the whole tim
 })
 
 test('a job whose call never ends dies without a second call, and later jobs run', async () => {
-  const { world, work, runs, completed, errors } = await start({ jobs: 2, attempts: 3, handlerTimeout: 500 })
+  const { world, work, runs, completed, errors } = await start({ jobs: 2, attempts: 3, timeout: 500 })
   await work(1, ({ offset }) => (offset === 0 ? never : undefined))
   await world.until(() => errors.includes('JOB_DEAD') && completed.length === 1, 3_000)
   assert.deepEqual(runs, ['0/1', '1/1'])
 })
 
 test('close at once returns a retry that waits for an earlier call', async () => {
-  const { world, work, completed, errors } = await start({ handlerTimeout: 3_000 })
+  const { world, work, completed, errors } = await start({ timeout: 3_000 })
   const worker = await work(1, () => never)
   await world.until(() => errors.length > 0, 4_000)
   await world.clock.advance(600)
@@ -297,9 +297,9 @@ test('close at once returns a retry that waits for an earlier call', async () =>
   await world.until(() => completed.includes('0/2'), 1_000)
 })
 
-for (const handlerTimeout of [undefined, 100]) {
-  test(`a hung call does not block its offset in a recreated topic (handlerTimeout ${handlerTimeout})`, async () => {
-    const { world, work, send, recreate, runs, completed } = await start({ handlerTimeout })
+for (const timeout of [undefined, 100]) {
+  test(`a hung call does not block its offset in a recreated topic (timeout ${timeout})`, async () => {
+    const { world, work, send, recreate, runs, completed } = await start({ timeout })
     await work(2, () => (runs.length === 1 ? never : undefined))
     await world.clock.advance(1_000)
     await recreate()

@@ -29,7 +29,7 @@ export class HeldJob {
   outcome: JobOutcome | 'gap' = 'gap'
   /** The cause of the outcome `retried`, `rejected` or `delayed`. */
   error: unknown = undefined
-  /** With the outcome `delayed`: the wait that the release asks for. Null if the worker has stored a copy itself. */
+  /** With the outcome `delayed`: the wait that the release asks for. */
   notBeforeMs: Millis | null = null
   /** With the outcome `returned`: the job may have caused the end of the application. */
   isInterrupted = false
@@ -52,8 +52,6 @@ export class HeldJob {
   /** When the request that took or renewed the lock was sent. The broker's lock starts later, so it also ends later. */
   lockedAt: Millis
   expiresAt: Millis
-  /** Cancels the send of the job's delayed copy. */
-  copying: AbortController | null = null
   /** The async context of the running call. Without one, no signal aborts. */
   inCall: InContext | null = null
   private key: string | null = null
@@ -122,7 +120,6 @@ export class HeldJob {
 
   abort(reason: OdradekError): void {
     this.inCall?.(() => (this.controller ??= new AbortController()).abort(reason))
-    this.copying?.abort()
   }
 }
 

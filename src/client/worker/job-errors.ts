@@ -5,7 +5,6 @@ import type { Tagged } from '../../protocol/schema.ts'
 import { fieldOf, messageOf } from '../thrown-values.ts'
 import type { HeldJob } from './held-job.ts'
 import type { QueueStatus } from './queue-check.ts'
-import { RetryJob } from './retry-job.ts'
 
 const causesMax = 3
 /** Keeps a request near 1 MiB. */
@@ -65,9 +64,8 @@ export function withJobErrors(jobs: readonly HeldJob[], status: QueueStatus | nu
   return errors.length === 0 ? fields : jobErrorsField.write({ errors }, fields)
 }
 
-/** A failed job is `delayed` if the worker has copied it to the timer topic. */
-function hasFailed({ outcome, error }: HeldJob): boolean {
-  return outcome === 'retried' || outcome === 'rejected' || (outcome === 'delayed' && error !== undefined && !(error instanceof RetryJob))
+function hasFailed({ outcome }: HeldJob): boolean {
+  return outcome === 'retried' || outcome === 'rejected'
 }
 
 export function deadJobError({ attempt, error }: HeldJob, place: string, status: QueueStatus | null): OdradekError {

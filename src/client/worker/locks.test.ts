@@ -11,13 +11,12 @@ import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
 import type { Message, Tagged } from '../../protocol/schema.ts'
 import { claimResultsField } from '../../protocol/share-claims.ts'
-import { startCluster, useOlderBrokers } from '../fixture.test.ts'
+import { startCluster } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
 const lockMs = 2_000
-const options = { moveTimers: false }
 const never = new Promise<void>(() => {})
 
 /** A queue with one job. */
@@ -35,26 +34,10 @@ async function start() {
   return { ...app, open, world, until, configure, outcomes, disconnect }
 }
 
-for (const isDetached of [false, true]) {
-  test(`a job ${isDetached ? 'without' : 'with'} a session gets no delayed copy after a handler has blocked beyond its lock`, async (t) => {
-    useOlderBrokers(t)
-    const { client, host, codes, until, disconnect } = await start()
-    const send = t.mock.method(Producer.prototype, 'send')
-    client.work('jobs', options, async () => {
-      if (isDetached) disconnect()
-      await sleep(host, 500)
-      host.compute(lockMs)
-      throw new RetryJob({ after: 0 })
-    })
-    await until(() => codes.includes('LOCK_LOST'))
-    assert.equal(send.mock.callCount(), 0)
-  })
-}
-
 test('a job without a session is aborted when its lock expires', async () => {
   const { client, until, disconnect } = await start()
   let signal: AbortSignal | undefined
-  client.work('jobs', options, (job) => ((signal = job.signal), never))
+  client.work('jobs', (job) => ((signal = job.signal), never))
   await until(() => signal !== undefined)
   disconnect()
   assert.ok((await until(() => signal?.aborted === true, lockMs)) > lockMs / 2)
@@ -63,7 +46,7 @@ test('a job without a session is aborted when its lock expires', async () => {
 test('a renewed lock counts from the request, however late the response is', async () => {
   const { world, client, host, codes, until } = await start()
   let isRunning = false
-  client.work('jobs', options, () => ((isRunning = true), never))
+  client.work('jobs', () => ((isRunning = true), never))
   await until(() => isRunning)
   // The next renewal is sent within 250 ms, and is the last one with a response.
   world.network.change(world.placeOf(1), 'app', { delayMs: 1_000 })
@@ -92,7 +75,7 @@ test('a handler does not start after its codec has blocked beyond the lock', asy
 test('the copy of a job does not start beside its call that has timed out, but another job with its origin does', async () => {
   const { world, client, until, outcomes } = await start()
   const runs: Job[] = []
-  client.work('jobs', { ...options, timeout: 100 }, (job) => runs.push(job) > 1 || never)
+  client.work('jobs', { timeout: 100 }, (job) => runs.push(job) > 1 || never)
   await until(() => outcomes().length === 1)
   const headers = [jobHeader('origin', `0-0-${runs[0]?.timestamp}`)]
   const producer = new Producer(new ClusterView(world.admin()), {})
@@ -108,7 +91,7 @@ test('a handler that changes its buffers does not change the next attempt', asyn
   const { client, until, configure } = await start()
   await configure('group', 'jobs', { 'odradek.share.retry.backoff.ms': '0' })
   const values: string[] = []
-  client.work('jobs', options, ({ value, attempt }) => {
+  client.work('jobs', ({ value, attempt }) => {
     values.push(String(value))
     value?.fill('x')
     assert.equal(attempt, 3)
@@ -131,7 +114,7 @@ test('a job does not run again if a fetch that began before its confirmation del
     repeats += 1
     return delivery
   })
-  client.work('jobs', { ...options, concurrency: 2 }, () => ((runs += 1), sleep(host, 50)))
+  client.work('jobs', { concurrency: 2 }, () => ((runs += 1), sleep(host, 50)))
   await world.clock.advance(2_000)
   assert.deepEqual([repeats, runs, outcomes()], [1, 1, ['completed']])
 })
@@ -150,7 +133,7 @@ test('a job that a response lists twice runs once, and is not acknowledged as a 
     return response
   })
   const offsets: number[] = []
-  client.work('jobs', { ...options, concurrency: 4 }, (job) => offsets.push(job.offset))
+  client.work('jobs', { concurrency: 4 }, (job) => offsets.push(job.offset))
   await until(() => outcomes().length > 0)
   await world.clock.advance(500)
   assert.deepEqual(offsets, [0, 1])
@@ -169,9 +152,9 @@ test('a late completion is not confirmed after another worker has put the job of
     }
     return toLeader.apply(this, args)
   })
-  client.work('jobs', options, () => (hasRun = true))
+  client.work('jobs', () => (hasRun = true))
   await until(() => hasRun)
-  other.client.work('jobs', options, () => {
+  other.client.work('jobs', () => {
     throw new RetryJob({ after: '1h' })
   })
   await until(() => outcomes().length > 0)
@@ -182,7 +165,7 @@ test('a late completion is not confirmed after another worker has put the job of
 test('an offset below the start offset does not repeat the jobs that share its request', async (t) => {
   const { world, client, events, until, outcomes } = await start()
   const offsets: number[] = []
-  client.work('jobs', { ...options, concurrency: 4 }, (job) => offsets.push(job.offset))
+  client.work('jobs', { concurrency: 4 }, (job) => offsets.push(job.offset))
   await until(() => outcomes().length === 1)
   const toLeader = Reflect.get(ClusterView.prototype, 'toLeader') as (...args: unknown[]) => Promise<unknown>
   const errorCodes: number[] = []
@@ -209,7 +192,7 @@ test('a worker takes no other suspect while one runs', async (t) => {
   const mustRunAlone = [{ topicId: world.image().topics.byName('jobs')?.id, partition: 0, firstOffset: 0, lastOffset: 1 }]
   t.mock.method(claimResultsField, 'read', (response: Tagged) => ({ ...read(response), mustRunAlone }))
   const ended: number[] = []
-  client.work('jobs', { ...options, concurrency: 2 }, async ({ offset }) => {
+  client.work('jobs', { concurrency: 2 }, async ({ offset }) => {
     if (offset === 0) await client.send('jobs', [{ value: 'suspect' }, { value: 'other' }]).then(() => sleep(host, 1_000))
     ended.push(offset)
   })
@@ -221,19 +204,4 @@ test('a worker takes no other suspect while one runs', async (t) => {
       [2, 0, 1],
     ],
   )
-})
-
-test('a copy that is still unsent when the lock is lost is never stored', async (t) => {
-  useOlderBrokers(t)
-  const { world, client, codes, until, disconnect } = await start()
-  let reconnect: (() => void) | undefined
-  client.work('jobs', options, () => {
-    if (reconnect !== undefined) return
-    reconnect = disconnect()
-    throw new RetryJob({ after: 0 })
-  })
-  await until(() => codes.includes('LOCK_LOST'))
-  reconnect?.()
-  await world.clock.advance(3_000)
-  assert.deepEqual(world.recordsOf(1, 'jobs.timers', 0), [])
 })

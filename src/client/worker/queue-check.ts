@@ -7,13 +7,7 @@ import { wireResource } from '../../network/client/configs.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
-import {
-  leaderWaitsField,
-  queueQueryField,
-  queueStatusField,
-  queueTimersField,
-  waitQueryField,
-} from '../../protocol/queues/queue-fields.ts'
+import { leaderWaitsField, queueQueryField, queueStatusField, waitQueryField } from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
 import type { AcquiredRecord } from './acquired-records.ts'
@@ -90,8 +84,6 @@ export class QueueWarnings {
  */
 export class QueueCheck {
   status: QueueStatus | null = null
-  /** Null if the queue has no timer topic. */
-  timers: ReturnType<typeof queueTimersField.read> = null
   /** Null if the leader does not decide where a job waits. */
   waits: ReturnType<typeof leaderWaitsField.read> = null
   /** The worker needs a queue, and the broker has none. */
@@ -113,12 +105,7 @@ export class QueueCheck {
     return !this.subscription.needsQueue || (!this.isMissing && (this.status !== null || this.hasFetched))
   }
 
-  /** The dead-letter topic for the worker's mover. Null if the queue needs none. */
-  get moverDeadLetterTopic(): string | null {
-    return this.waits?.needsMover === false ? null : (this.timers?.deadLetterTopic ?? null)
-  }
-
-  isOwnTopic(topic: string): boolean {
+  private isOwnTopic(topic: string): boolean {
     return topic === this.subscription.group
   }
 
@@ -172,7 +159,6 @@ export class QueueCheck {
     const status = queueStatusField.read(response)
     if (status === null) return
     this.waits = leaderWaitsField.read(response)
-    this.timers = queueTimersField.read(response)
     this.describeAt = Infinity
     this.onStatus(status)
   }

@@ -4,16 +4,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createLink } from '../../admin/mirrors/links.ts'
 import { promote } from '../../admin/mirrors/switch-over.ts'
-import { createQueue } from '../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../admin/queues/describe-queue.ts'
 import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
 import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { openClient } from '../client.ts'
+import { createQueueWithoutTimers } from '../fixture.test.ts'
 
 test('a redirected worker starts no second copy of a running job, although the topic has another id at the second site', async () => {
   const site = { properties: singleBrokerProperties }
   const { east, west } = await startSites({ east: site, west: site })
-  await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1, jobDelays: false }))
+  await east.run(createQueueWithoutTimers(east.admin(), { name: 'jobs', partitions: 1 }))
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
   const reporter = { emit() {}, onError() {} }
   const client = await east.run(openClient(east.clientPorts('app'), { bootstrap: east.endpoints, clientId: 'app', reporter }))

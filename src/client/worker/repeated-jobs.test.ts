@@ -5,16 +5,20 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { BrokerGroupsContext } from '../../broker/coordinators/groups-context.ts'
-import { startCluster, useOlderBrokers } from '../fixture.test.ts'
+import { startCluster } from '../fixture.test.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
-async function start(brokersMove = true) {
-  const { world, admin, run, open } = await startCluster({
-    properties: { 'offsets.retention.check.interval.ms': '1000', 'odradek.queue.timers.enable': String(brokersMove) },
+async function start() {
+  const failures: string[] = []
+  const { world, admin, run, open, configure } = await startCluster({
+    onLine: (it) => {
+      if (it.event === 'queue-mover-failed') failures.push(it.message)
+    },
+    properties: { 'offsets.retention.check.interval.ms': '1000' },
   })
   await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000, jobDelays: true }))
-  const { client, codes } = await open({ place: 'app' })
+  const { client } = await open({ place: 'app' })
   const work = async (): Promise<Job[]> => {
     const jobs: Job[] = []
     const worker = client.work('jobs', {}, (it) => jobs.push(it))
@@ -22,58 +26,38 @@ async function start(brokersMove = true) {
     await world.run(worker.close())
     return jobs
   }
-  return { world, client, codes, work }
+  return { world, client, configure, failures, work }
 }
 
 function keysOf(jobs: readonly Job[]): Set<string> {
   return new Set(jobs.map((it) => it.idempotencyKey))
 }
 
-test('after an older coordinator has expired the offsets, a mover reports the repeats and skips no job', async (t) => {
-  useOlderBrokers(t)
-  const { world, client, codes, work } = await start(false)
+test('after a coordinator on Kafka has expired the offsets, a mover reports the repeats and skips no job', async (t) => {
+  const { world, client, configure, failures, work } = await start()
   const moved = { value: 'moved', delay: 3_000 }
   await world.run(client.send('jobs', [moved, moved, { value: 'waiting', delay: '1d' }]))
   const first = await work()
-  assert.deepEqual([first.length, codes], [2, []])
-  const olderCoordinator = t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
+  assert.deepEqual([first.length, failures], [2, []])
+  // The pause ends the mover's membership.
+  await configure('group', 'jobs:timers', { 'odradek.share.paused': 'true' })
+  await world.clock.advance(3_000)
+  const expiring = t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
   world.node(1).clock.wallShiftMs = 8 * 86_400_000
   await world.clock.advance(3_000)
-  olderCoordinator.mock.restore()
+  expiring.mock.restore()
+  await configure('group', 'jobs:timers', { 'odradek.share.paused': 'false' })
+  // A broker that has seen the creation of the timer topic knows that no offset can have expired yet.
+  await world.stop(1)
+  await world.startAll()
   const later = await work()
   const repeats = later.filter((it) => String(it.value) === 'moved')
-  assert.deepEqual(
-    { repeats: repeats.length, others: later.length - repeats.length, codes },
-    { repeats: 4, others: 1, codes: ['JOBS_MAY_REPEAT'] },
-  )
+  assert.deepEqual([repeats.length, later.length - repeats.length], [4, 1])
+  assert.match(failures.join(), /JOBS_MAY_REPEAT/)
   assert.equal(keysOf(first).size, 2)
   assert.deepEqual(keysOf(repeats), keysOf(first))
-  assert.deepEqual([await work(), codes.length], [[], 1])
+  assert.deepEqual([await work(), failures.length], [[], 1])
 })
-
-for (const [cause, error, outageMs, completions] of [
-  ['RetryJob', new RetryJob({ after: '1s' }), 1_000, 1],
-  ['RetryJob', new RetryJob({ after: '1s' }), 40_000, 2],
-  ['a long back-off', new Error('down'), 80_000, 2],
-] as const) {
-  test(`after an outage of ${outageMs} ms during the worker's copy for ${cause}, ${completions} run(s) follow with the job's key`, async (t) => {
-    useOlderBrokers(t)
-    const { world, client, codes } = await start(false)
-    await world.run(client.send('jobs', { value: 'job' }))
-    const runs: Job[] = []
-    client.work('jobs', {}, (it) => runs.push(it) > 1 || Promise.reject(error))
-    const timers = [...(world.node(1).incarnation?.broker.partitions ?? [])].filter((it) => it.topic === 'jobs.timers')
-    await world.until(() => timers.some((it) => it.replica.highWatermark > 0), 10_000)
-    world.kill(1)
-    await world.clock.advance(outageMs)
-    await world.startAll()
-    await world.clock.advance(15_000)
-    assert.equal(runs.length, 1 + completions)
-    assert.equal(codes.includes('LOCK_LOST') || codes.includes('OUTCOME_UNCONFIRMED'), completions > 1)
-    assert.equal(keysOf(runs).size, 1)
-    assert.match(runs[0]?.idempotencyKey ?? '', /^jobs:/)
-  })
-}
 
 test("resets during the leader's copies repeat no job, and start none early", async () => {
   const { world, client } = await start()

@@ -1,27 +1,24 @@
 // @tier integration
 // @needs only-cpu
 import assert from 'node:assert/strict'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
-import type { NewQueue } from '../../admin/queues/queue.ts'
+import { deliveryDelayKey, type NewQueue } from '../../admin/queues/queue.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
-import { leaderWaitsField, notBeforeField } from '../../protocol/queues/queue-fields.ts'
-import { type Settings, startCluster, useOlderBrokers } from '../fixture.test.ts'
+import { leaderWaitsField } from '../../protocol/queues/queue-fields.ts'
+import { createQueueWithoutTimers, startCluster } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
 import type { Job, WorkerOptions } from '../types.ts'
-import { MoverSwitch } from './mover-switch.ts'
 import { RetryJob } from './retry-job.ts'
 
 const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01' }
 
-const withoutMovers = { 'odradek.queue.timers.enable': 'false' }
-
-async function start(queue: Partial<NewQueue>, jobs = 1, properties: Settings = {}) {
-  const cluster = await startCluster({ properties })
+async function start(queue: Partial<NewQueue>, jobs = 1, create: typeof createQueueWithoutTimers | typeof createQueue = createQueue) {
+  const cluster = await startCluster()
   const { world, admin, run } = cluster
-  await run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 10, ...queue }))
+  await run<unknown>(create(admin, { name: 'jobs', attempts: 2, backoffMs: 10, ...queue }))
   const [outcomes, starts]: [string[], number[]] = [[], []]
   const { client, host, codes } = await cluster.open({
     place: 'app',
@@ -50,70 +47,55 @@ async function start(queue: Partial<NewQueue>, jobs = 1, properties: Settings = 
   return { ...cluster, client, clock: host, work, outcomes, errors: codes, assertGap }
 }
 
-function startOlder(t: TestContext, queue: Partial<NewQueue>) {
-  useOlderBrokers(t)
-  t.mock.method(notBeforeField, 'read', () => null)
-  return start({ jobDelays: true, ...queue }, 1, withoutMovers)
-}
-
-for (const isOlder of [false, true]) {
-  const brokers = isOlder ? 'older brokers' : 'current brokers'
-  const startOn = (t: TestContext, queue: Partial<NewQueue>) => (isOlder ? startOlder(t, queue) : start(queue))
-  const backoff = isOlder ? 'delayed' : 'retried'
-
-  test(`RetryJob uses no attempt, and the job returns on time with its bytes, trace context and age (${brokers})`, async (t) => {
-    const { clock, work, outcomes, errors, assertGap } = await startOn(t, {})
-    const update = t.mock.method(MoverSwitch.prototype, 'update')
-    const seen: unknown[] = []
-    let sentAt: number | undefined
-    let dueAt: number | undefined
-    await work(4, {}, (job) => {
-      const isDue = job.dueAt >= (dueAt ?? job.timestamp) && job.dueAt <= clock.wall()
-      seen.push([String(job.key), String(job.value), Object.keys(job.headers), String(job.headers['traceparent']), job.timestamp, isDue])
-      sentAt ??= job.timestamp
-      dueAt = clock.wall() + 2_000
-      job.value?.fill(0)
-      if (job.retries < 3) throw new RetryJob({ after: '2s' })
-    })
-    assert.deepEqual([outcomes, errors], [['1 delayed', '1 delayed', '1 delayed', '1 completed'], []])
-    for (const it of seen) assert.deepEqual(it, ['key', 'job', ['traceparent'], headers.traceparent, sentAt, true])
-    for (const at of [0, 1, 2]) assertGap(at, at + 1, 2_000, 3_000)
-    const hasMoved = update.mock.calls.some((it) => it.arguments[0].includes('dlq.jobs'))
-    assert.equal(hasMoved, isOlder)
+test('RetryJob uses no attempt, and the job returns on time with its bytes, trace context and age', async () => {
+  const { clock, work, outcomes, errors, assertGap } = await start({})
+  const seen: unknown[] = []
+  let sentAt: number | undefined
+  let dueAt: number | undefined
+  await work(4, {}, (job) => {
+    const isDue = job.dueAt >= (dueAt ?? job.timestamp) && job.dueAt <= clock.wall()
+    seen.push([String(job.key), String(job.value), Object.keys(job.headers), String(job.headers['traceparent']), job.timestamp, isDue])
+    sentAt ??= job.timestamp
+    dueAt = clock.wall() + 2_000
+    job.value?.fill(0)
+    if (job.retries < 3) throw new RetryJob({ after: '2s' })
   })
+  assert.deepEqual([outcomes, errors], [['1 delayed', '1 delayed', '1 delayed', '1 completed'], []])
+  for (const it of seen) assert.deepEqual(it, ['key', 'job', ['traceparent'], headers.traceparent, sentAt, true])
+  for (const at of [0, 1, 2]) assertGap(at, at + 1, 2_000, 3_000)
+})
 
-  test(`attempts and back-offs count across the copies of a job (${brokers})`, async (t) => {
-    const { work, outcomes, errors, assertGap } = await startOn(t, { attempts: 3, backoffMs: 1_000 })
-    await work(4, {}, () => Promise.reject(outcomes.length === 1 ? new RetryJob({ after: 0 }) : new Error('down')))
-    assert.deepEqual(outcomes, ['1 retried', '2 delayed', `2 ${backoff}`, isOlder ? '3 rejected' : '3 retried'])
-    assert.deepEqual(errors, ['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 'JOB_DEAD'])
-    assertGap(2, 3, 2_000, 3_400)
-  })
+test('attempts and back-offs count across the copies of a job', async () => {
+  const { work, outcomes, errors, assertGap } = await start({ attempts: 3, backoffMs: 1_000 })
+  await work(4, {}, () => Promise.reject(outcomes.length === 1 ? new RetryJob({ after: 0 }) : new Error('down')))
+  assert.deepEqual(outcomes, ['1 retried', '2 delayed', '2 retried', '3 retried'])
+  assert.deepEqual(errors, ['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 'JOB_DEAD'])
+  assertGap(2, 3, 2_000, 3_400)
+})
 
-  test(`a back-off of over a minute waits in the timer topic, also after a timeout (${brokers})`, async (t) => {
-    const { clock, work, outcomes, assertGap } = await startOn(t, { backoffMs: 61_000 })
-    const runs: Job[] = []
-    await work(2, { timeout: 100 }, (job) => runs.push(job) > 1 || sleep(clock, 200))
-    assert.deepEqual(outcomes, [`1 ${backoff}`, '2 completed'])
-    assert.deepEqual([runs[1]?.offset, runs[1]?.timestamp, runs[1]?.retries], [1, runs[0]?.timestamp, 0])
-    assertGap(0, 1, 61_000, 75_000)
-  })
+test('a back-off of over a minute waits in the timer topic, also after a timeout', async () => {
+  const { clock, work, outcomes, assertGap } = await start({ backoffMs: 61_000 })
+  const runs: Job[] = []
+  await work(2, { timeout: 100 }, (job) => runs.push(job) > 1 || sleep(clock, 200))
+  assert.deepEqual(outcomes, ['1 retried', '2 completed'])
+  assert.deepEqual([runs[1]?.offset, runs[1]?.timestamp, runs[1]?.retries], [1, runs[0]?.timestamp, 0])
+  assertGap(0, 1, 61_000, 75_000)
+})
 
-  test(`RetryJob is a failed attempt without a timer topic (${brokers})`, async (t) => {
-    const { work, outcomes, errors } = await startOn(t, { jobDelays: false })
-    await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
-    assert.deepEqual(
-      [outcomes, errors],
-      [
-        ['1 retried', '2 completed'],
-        ['DELAY_UNSUPPORTED', 'HANDLER_FAILED'],
-      ],
-    )
-  })
-}
+test('RetryJob is a failed attempt without a timer topic', async () => {
+  const { work, outcomes, errors } = await start({}, 1, createQueueWithoutTimers)
+  await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
+  assert.deepEqual(
+    [outcomes, errors],
+    [
+      ['1 retried', '2 completed'],
+      ['DELAY_UNSUPPORTED', 'HANDLER_FAILED'],
+    ],
+  )
+})
 
 test('dueAt is the end of the delays, of a back-off and of RetryJob', async () => {
-  const { client, clock, run, work } = await start({ delayMs: 2_000, backoffMs: 1_000 }, 0)
+  const { client, clock, run, work } = await start({ config: new Map([[deliveryDelayKey, '2000']]), backoffMs: 1_000 }, 0)
   await run(client.send('jobs', [{ value: 'plain' }, { value: 'delayed', delay: 3_000 }]))
   const lateness: number[] = []
   await work(6, {}, ({ attempt, retries, dueAt }) => {
@@ -134,37 +116,17 @@ test('a job that has used attempts dies at the limit also if no mover has writte
   assert.deepEqual(outcomes, ['2 rejected'])
 })
 
-test('a RetryJob that reaches an older leader after its handler has ended is not early, and uses no attempt', async (t) => {
-  const { world, work, outcomes, assertGap } = await startOlder(t, {})
-  const currentLeader = t.mock.method(leaderWaitsField, 'read', () => ({ takesNotBefore: true, needsMover: true }))
-  await work(2, {}, ({ value }) => {
-    if (outcomes.length > 0) return assert.equal(String(value), 'job')
-    value?.fill(0)
-    currentLeader.mock.restore()
+test('a RetryJob that reaches a leader without job delays after its handler has ended is a failed attempt', async (t) => {
+  const { world, work, outcomes, errors } = await start({}, 1, createQueueWithoutTimers)
+  const formerLeader = t.mock.method(leaderWaitsField, 'read', () => ({ takesNotBefore: true, needsMover: false }))
+  await work(2, {}, ({ attempt }) => {
+    if (attempt === 2) return
+    formerLeader.mock.restore()
     world.network.reset('app', world.placeOf(1), () => true)
     throw new RetryJob({ after: '3s' })
   })
-  assert.deepEqual(outcomes, ['1 delayed', '1 completed'])
-  assertGap(0, 1, 3_000, 4_500)
-})
-
-test('a queue with its own delay leaves a long back-off to an older broker', async (t) => {
-  const { work, outcomes } = await startOlder(t, { backoffMs: 61_000, delayMs: 100 })
-  await work(1, {}, () => Promise.reject(new Error('down')))
-  assert.deepEqual(outcomes, ['1 retried'])
-})
-
-test('RetryJob is a failed attempt if the worker cannot store its copy', async (t) => {
-  const { configure, work, outcomes, errors } = await startOlder(t, {})
-  await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
-  await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
-  assert.deepEqual(
-    [outcomes, errors],
-    [
-      ['1 retried', '2 completed'],
-      ['DELAY_FAILED', 'HANDLER_FAILED'],
-    ],
-  )
+  assert.deepEqual(outcomes, ['1 retried', '2 completed'])
+  assert.deepEqual(errors, ['DELAY_UNSUPPORTED', 'HANDLER_FAILED'])
 })
 
 test('a copy that the leader cannot store uses no attempt, and leaves other outcomes confirmed', async () => {
@@ -179,14 +141,6 @@ test('a copy that the leader cannot store uses no attempt, and leaves other outc
   assertGap(0, 2, 8_000, 13_000)
 })
 
-test('if the brokers move no jobs, a worker does, unless it has moveTimers: false', async () => {
-  const { work, outcomes } = await start({}, 1, withoutMovers)
-  await work(1, { moveTimers: false }, () => Promise.reject(new RetryJob({ after: 0 })))
-  assert.deepEqual(outcomes, ['1 delayed'])
-  await work(2, {}, () => {})
-  assert.deepEqual(outcomes, ['1 delayed', '1 completed'])
-})
-
 test('RetryJob takes a time in the past, but no invalid duration', () => {
   assert.equal(new RetryJob({ after: -5 }).afterMs, 0)
   for (const after of [NaN, '367d', '120' as never] as const) assert.throws(() => new RetryJob({ after }), { code: 'INVALID_ARGUMENT' })
@@ -195,19 +149,19 @@ test('RetryJob takes a time in the past, but no invalid duration', () => {
 
 for (const jobMs of [0, 2_500]) {
   test(`jobs of ${jobMs} ms start at the rate limit, and none uses an attempt or goes back`, async () => {
-    const { clock, work, outcomes, assertGap } = await start({ jobDelays: false }, 20)
+    const { clock, work, outcomes, assertGap } = await start({}, 20)
     await work(20, { concurrency: 20, rateLimit: { max: 5, per: 1_000 } }, () => sleep(clock, jobMs))
     assert.deepEqual(outcomes, Array(20).fill('1 completed'))
     for (let at = 0; at < 15; at += 1) assertGap(at, at + 5, 1_000, 1_100)
   })
 }
 
-test('timeout fails the attempt, and overrides handlerTimeout', async () => {
-  const { work, outcomes, assertGap } = await start({ jobDelays: false })
+test('timeout fails the attempt', async () => {
+  const { work, outcomes, assertGap } = await start({})
   let reason: unknown
   await work(
     2,
-    { timeout: 500, handlerTimeout: 50 },
+    { timeout: 500 },
     ({ attempt, signal }) =>
       attempt === 2 || new Promise((resolve) => signal.addEventListener('abort', () => resolve((reason = signal.reason)))),
   )

@@ -3,7 +3,6 @@ import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/cluster-view.ts'
-import type { Producer, ProducerOptions } from '../records/producer.ts'
 import type { ConsumedRecord } from '../records/topic-record.ts'
 import { withoutJobHeaders } from '../../protocol/queues/job-headers.ts'
 import { formerMembersMax } from '../../protocol/share-claims.ts'
@@ -17,13 +16,10 @@ import type { Reporter } from '../events.ts'
 import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import { messageOf } from '../thrown-values.ts'
 import { type AnyRecord, copyOf, isPromise, type MaybePromise } from '../values.ts'
-import { fallbackWaitOf, maybeSendCopy } from './copy-fallback.ts'
 import { DetachedJobs } from './detached-jobs.ts'
 import { GroupStart } from './group-start.ts'
 import { type HeldJob, placeOf, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
-import { runMover } from './mover.ts'
-import { MoverSwitch } from './mover-switch.ts'
 import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
 import { RateLimit } from './rate-limit.ts'
 import { RejectJob } from './reject-job.ts'
@@ -34,8 +30,6 @@ import { Suspects } from './suspects.ts'
 
 export interface WorkerDeps {
   readonly view: ClusterView
-  readonly producer: Producer
-  readonly producerOptions: ProducerOptions
   readonly reporter: Reporter
   readonly scope: HandlerScope
   readonly suspectPermit: SuspectPermit
@@ -46,7 +40,6 @@ export interface WorkerDeps {
 export interface WorkerOptions extends Subscription {
   readonly concurrency: number
   readonly rateLimit: { readonly max: number; readonly perMs: Millis } | undefined
-  readonly moveTimers: boolean
 }
 
 interface Entry {
@@ -79,13 +72,13 @@ const isRedelivered = ({ job }: Entry): boolean => job.deliveryCount > 1
  *   starting → working (it has joined the group) → closing (it fetches no more) → closed
  *
  * Invariants:
- * 1. At most `concurrency` handlers run, including those whose lock is lost. One that has exceeded `handlerTimeout` no longer counts.
+ * 1. At most `concurrency` handlers run, including those whose lock is lost. One that has exceeded `timeout` no longer counts.
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
  * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
  * 5. A job does not start while an earlier call for it, or for the job that it is a copy of, is overdue or has lost its lock.
  * 6. While the worker is paused or closing, it fetches no job, and starts none that it can return without using an attempt.
- * 7. The leader decides where a released job waits. If it is too old for that, a job is accepted only after the worker has stored its copy.
+ * 7. The leader decides where a released job waits.
  *
  * Every input ends in `schedule`, and `step` then sends whatever is due.
  */
@@ -100,7 +93,6 @@ export class Worker {
   private readonly groupStart: GroupStart
   private readonly initialized: InitializedPartitions
   private readonly rateLimit: RateLimit | undefined
-  private readonly mover: MoverSwitch
   private readonly hooks: SessionHooks
   private readonly sessions = new Map<NodeId, ShareSession>()
   /** Sessions that are being closed, with the time limit for that. */
@@ -112,7 +104,7 @@ export class Worker {
   private readonly running = new LinkedList<Entry>()
   /** The jobs in `running` whose lock is lost, by idempotency key. */
   private readonly lost = new Map<string, HeldJob>()
-  /** The idempotency keys of the jobs whose call has exceeded `handlerTimeout` and still runs. */
+  /** The idempotency keys of the jobs whose call has exceeded `timeout` and still runs. */
   private readonly overdue = new Set<string>()
   private readonly detached = new DetachedJobs({
     onSettled: (job, error) => this.onSettled(job, error),
@@ -135,7 +127,7 @@ export class Worker {
   private closing: Promise<void> | null = null
 
   constructor(deps: WorkerDeps, options: WorkerOptions) {
-    const { view, producerOptions } = deps
+    const { view } = deps
     const { group, topics, rateLimit } = options
     const reporter: Reporter = { ...deps.reporter, onRefused: (it) => this.onRefused(it) }
     this.deps = { ...deps, reporter }
@@ -146,9 +138,6 @@ export class Worker {
     this.initialized = new InitializedPartitions(view, group, reporter, () => this.reconcileSoon())
     this.suspects = new Suspects(deps.suspectPermit, (it) => this.warn(it))
     this.rateLimit = rateLimit && new RateLimit(rateLimit.max, rateLimit.perMs)
-    this.mover = new MoverSwitch((deadLetterTopic, signal) =>
-      runMover(view.client, { name: group, deadLetterTopic }, { signal, onError: reporter.onError, view, producerOptions }),
-    )
     // Locks belong to sessions, so they outlast the membership.
     this.member = new Member(
       view,
@@ -369,8 +358,6 @@ export class Worker {
     this.detached.loseIf((it) => now >= it.expiresAt || this.hasStopped)
     for (const it of sessions) it.maintainLocks(now)
     this.suspects.update(this.hasSlot)
-    if (this.options.moveTimers && !this.isClosed())
-      this.mover.update(sessions.filter((it) => it.state === 'open').map((it) => it.queue.moverDeadLetterTopic))
     this.returnSurplus(now)
     for (const it of sessions) it.maybeEndIdlePoll()
     for (const it of this.sessions.values()) it.maybeClaim(now)
@@ -505,13 +492,13 @@ export class Worker {
     job.abort(error)
   }
 
-  /** Fails the attempt after another `handlerTimeout`, so that a job whose call never ends still dies. */
+  /** Fails the attempt after another `timeout`, so that a job whose call never ends still dies. */
   private async awaitOverdueCall(entry: Entry): Promise<void> {
     const { job } = entry
-    const { timeoutMs, timeoutName = 'handlerTimeout' } = this.deps.scope.options
+    const { timeoutMs } = this.deps.scope.options
     await this.wakeup.until(() => !job.isOpen || !this.isOverdue(job), timeoutMs)
     if (!this.isOverdue(job)) return
-    const text = `An earlier call for this job exceeded the ${timeoutName} of ${timeoutMs} ms and still runs. End the call when job.signal aborts.`
+    const text = `An earlier call for this job exceeded the timeout of ${timeoutMs} ms and still runs. End the call when job.signal aborts.`
     this.onFailure(entry, new OdradekError('HANDLER_TIMED_OUT', text))
   }
 
@@ -559,7 +546,7 @@ export class Worker {
       } catch (error) {
         job.inCall = null
         slot.end()
-        await this.onThrown(entry, error)
+        this.onThrown(entry, error)
       }
       slot.end()
       this.onEnded(node)
@@ -603,41 +590,30 @@ export class Worker {
     else session.finish(job, 'returned')
   }
 
-  private async onThrown(entry: Entry, error: unknown): Promise<void> {
+  private onThrown(entry: Entry, error: unknown): void {
     const { job, session } = entry
-    const { view, producer } = this.deps
     if (!job.isOpen) return
-    if (error instanceof RetryJob && session.queue.takesNotBefore(job.at.topic)) {
-      job.notBeforeMs = Math.ceil(error.afterMs)
-      return session.finish(job, 'delayed', error)
-    }
-    const wait = fallbackWaitOf(job, error, session.queue, () => view.client.ports.entropy.uint32() / 2 ** 32)
-    if (wait === null) return this.onFailure(entry, error instanceof RetryJob ? this.onRetryUnsupported(job, error) : error)
-    // After a blocked event loop, another worker may have the job.
-    const now = this.clock.mono()
-    entry.session.maintainLocks(now)
-    if (now >= job.expiresAt) this.detached.lose(job)
-    const failure = await maybeSendCopy(producer, job, wait)
-    if (failure === null) return wait.isRequested ? entry.session.finish(job, 'delayed') : this.onFailure(entry, error, 'delayed')
-    if (entry.job.isOpen) this.warnOnce(failure)
-    this.onFailure(entry, wait.isRequested ? failure : error)
+    if (!(error instanceof RetryJob)) return this.onFailure(entry, error)
+    if (!session.queue.takesNotBefore(job.at.topic)) return this.onFailure(entry, this.onRetryUnsupported(job, error))
+    job.notBeforeMs = Math.ceil(error.afterMs)
+    session.finish(job, 'delayed', error)
   }
 
   private onRetryUnsupported(job: HeldJob, cause: RetryJob): OdradekError {
     const { topic } = job.at
-    const text = `RetryJob counts as a failed attempt, because group ${this.options.group} has no timer topic for ${topic}.`
+    const text = `RetryJob counts as a failed attempt, because group ${this.options.group} has no timer topic for ${topic}, or a broker runs Kafka.`
     const error = new OdradekError('DELAY_UNSUPPORTED', `${text} Run "odradek queue create ${topic}".`, { cause })
     this.warnOnce(error)
     return error
   }
 
-  private onFailure(entry: Entry, error: unknown, outcome: 'retried' | 'delayed' = 'retried'): void {
+  private onFailure(entry: Entry, error: unknown): void {
     const { job, session } = entry
     if (!job.isOpen) return
     if (job.isInterruption(error) && session.hasQueueFeatures) return this.interrupt(entry, error)
     const { at, offset, attempt } = job
     const isRejected = error instanceof RejectJob
-    session.finish(job, isRejected ? 'rejected' : outcome, error)
+    session.finish(job, isRejected ? 'rejected' : 'retried', error)
     this.deps.reporter.emit({ type: 'handler-failed', topic: at.topic, partition: at.partition, offset, attempt, error })
     const text = `The handler ${isRejected ? 'rejected' : 'failed for'} ${placeOf(job)} (attempt ${attempt}): ${messageOf(error).replace(/\.$/, '')}.`
     this.deps.reporter.onError(new OdradekError(isRejected ? 'JOB_REJECTED' : 'HANDLER_FAILED', text, { cause: error }))
@@ -690,7 +666,6 @@ export class Worker {
     const deadline = clock.mono() + timeoutMs
     const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - clock.mono())
     const unfinished = (): Entry[] => this.running.toArray().filter((it) => it.job.state === 'running')
-    const moverClosed = this.mover.stop()
     this.initialized.stopPolling()
     this.schedule()
     const mayGetJobs = (it: ShareSession): boolean => !it.hasQueueFeatures && it.state === 'open' && it.isFetching
@@ -714,7 +689,6 @@ export class Worker {
     this.detached.loseIf(() => true)
     this.suspects.release()
     if (this.hasStarted) await this.member.leave(remainingMs())
-    await moverClosed
     this.timer?.cancel()
     for (const cleanup of this.cleanups) cleanup()
   }

@@ -12,10 +12,8 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Size from which followers [replay a partition](limits.md#coordinator-standbys) of `__consumer_offsets` or `__transaction_state`, so that a new coordinator loads only the last records. -1 loads everything after the election, as Kafka does.',
   }),
-  boolean('odradek.queue.timers.enable', true, 'low', {
-    mode: 'cluster-wide',
-    does: 'Whether brokers move the delayed jobs of [queues](../build/queues.md). The value false is deprecated: Node workers or `odradek queue timers` must then do it. Give all brokers the same value.',
-  }),
+  // Has no effect. Stored settings, exported resource files and Helm values can still name it.
+  boolean('odradek.queue.timers.enable', true, 'low', { mode: 'cluster-wide' }),
   int('odradek.server.brokers', 1, 'medium', {
     valid: { kind: 'range', min: 1, max: serverBrokersMax, orWord: perDirectory },
     does: 'Number of [broker processes](../operations/several-brokers.md) that `odradek server` runs, or `per-directory` for [one broker per disk](../operations/disks.md#one-broker-per-disk). `--brokers` overrides it.',

@@ -60,3 +60,10 @@ function waitProblem({ queue, timerPartition, headers, sentAt, now }: SentJob): 
   const [first, last] = [timerPartitionFor(waitMs - 1), timerPartitionFor(waitMs + (dueAt === null ? 0 : dueSlackMs))]
   return timerPartition >= first && timerPartition <= last ? null : `Timer partition ${timerPartition} is for jobs with another delay.`
 }
+
+/** With a delay and a due time, the later one counts. A record without either is due at once. */
+export function dueTimeOf({ headers }: { readonly headers: readonly JobHeader[] }, appendedAt: Timestamp): Timestamp {
+  const [due, delayMs] = [readJobHeader(headers, 'due'), readJobHeader(headers, 'delay')]
+  // The broker rounds the append time down.
+  return delayMs === null && due !== null ? due : Math.max(due ?? 0, appendedAt + 1 + (delayMs ?? 0))
+}

@@ -17,22 +17,14 @@ export const queueStatusField = new TaggedField(bundledTags, 'QueueStatus', {
   otherQueues: array('0+', 'string'),
 })
 
-/** Beside `queueStatusField`, if the group is a queue with a timer topic. The worker moves its jobs unless brokers do. */
-export const queueTimersField = new TaggedField(bundledTags, 'QueueTimers', {
-  deadLetterTopic: string('0+'),
-  /** 0 leaves all back-offs to the broker. */
-  retryBackoffMs: int64('0+'),
-  retryBackoffMaxMs: int64('0+'),
-})
-
 /** Beside `queueQueryField`: the worker can leave all waits to the leader, and asks for `leaderWaitsField`. */
 export const waitQueryField = new TaggedField(bundledTags, 'WaitQuery', {})
 
-/** Beside `queueStatusField`, if the leader decides where a failed job waits. The worker then writes no copies. */
+/** Beside `queueStatusField`, if the leader decides where a failed job waits. */
 export const leaderWaitsField = new TaggedField(bundledTags, 'LeaderWaits', {
   /** The group is a queue that has a timer topic or can get one, so the jobs of its own topic can have `notBeforeField`. */
   takesNotBefore: bool('0+'),
-  /** The queue has a timer topic, and the brokers do not move its jobs. */
+  /** Always false. Workers of release 0.8.0 read it. */
   needsMover: bool('0+'),
 })
 

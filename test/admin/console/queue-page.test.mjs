@@ -8,8 +8,7 @@ import { startCluster } from '../../../dist/testing/index.js'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 
 test('shows workers, rates and errors, and retries, discards, pauses, purges and resumes', { skip: withoutChromium }, async (t) => {
-  // Without timers, a purge does not wait for the worker.
-  const [browser, cluster] = await Promise.all([startBrowser(), startCluster({ console: true, queues: { jobs: { jobDelays: false } } })])
+  const [browser, cluster] = await Promise.all([startBrowser(), startCluster({ console: true, queues: { jobs: {} } })])
   const client = await connect({ bootstrapServers: cluster.bootstrapServers, clientId: 'mailer' })
   try {
     const seen = new Set()

@@ -49,7 +49,9 @@ for (const [format, quorum, source] of [
       client = await connect(load, world)
     })
 
-    for (const [origin, text] of Object.entries({ applied: stored.resourceFile, exported: stored.exportedFile }))
+    // The upgrade notes ask for this edit. No release has exported the line.
+    const applied = stored.resourceFile.replace('    jobDelays: false\n', '')
+    for (const [origin, text] of Object.entries({ applied, exported: stored.exportedFile }))
       test(`do not differ from the file that the release ${origin}`, async () => {
         const { steps, drift } = await world.run(planResources(admin, parseResources(text, fileDeps)))
         assert.deepEqual([...steps.map(({ action, kind, name, details }) => ({ action, kind, name, details })), ...drift], [])

@@ -84,7 +84,7 @@ for (const [format, quorum, source] of [
       const client = await connect(load, world)
       const handle = ({ value, attempt, partition, idempotencyKey }) =>
         void calls.push({ job: String(value), attempt, partition, idempotencyKey, at: brokerTime() })
-      for (const { name } of [activeQueue, pausedQueue]) client.work(name, { moveTimers: false }, handle)
+      for (const { name } of [activeQueue, pausedQueue]) client.work(name, handle)
       const dueTimes = ['backed off', 'moved once', 'postponed'].map((it) => stored.jobs[it].dueAt)
       assert.deepEqual(labelsOf(await jobsUntil(brokerTime() + lateMsMax)), ['overdue, attempt 1'])
       skipToJustBefore(Math.min(...dueTimes))

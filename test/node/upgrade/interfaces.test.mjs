@@ -1,12 +1,13 @@
 // @tier integration
 // @always upgrades
-// The names that users of the last release can depend on still exist. command-lines.test.mjs checks the commands and flags.
+// The names that users of 0.8.0 can depend on still exist, except the removed ones. command-lines.test.mjs checks the commands and flags.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { load } from '../../rig/build.mjs'
 import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
 
-const [version, commit] = Object.entries(releases).at(-1)
+const version = '0.8.0'
+const commit = releases[version]
 const entryPoints = ['api', 'client/node', 'kafkajs', 'opentelemetry', 'testing']
 
 /** Each function lists the names of the build whose modules `from` imports. */
@@ -32,6 +33,9 @@ const interfaces = {
   },
 }
 
+/** Each has an upgrade step in the changelog. */
+const removed = {}
+
 for (const [what, namesOf] of Object.entries(interfaces))
   test(`this build has the ${what} of ${version}`, { skip: withoutHistory(commit) }, async (t) => {
     const released = await namesOf((path) => loadReleased(commit, path))
@@ -40,6 +44,6 @@ for (const [what, namesOf] of Object.entries(interfaces))
     assert.notEqual(released.length, 0)
     assert.deepEqual(
       released.filter((it) => !current.has(it)),
-      [],
+      removed[what] ?? [],
     )
   })

@@ -73,7 +73,7 @@ describe('a queue on three brokers', { skip: without('java') }, () => {
       return runs
     }))
 
-  test('a pause holds for a Java worker, which then gets the job that queue timers has moved', async (t) => {
+  test('a pause holds for a Java worker, which then gets the job that a broker has moved', async () => {
     await createQueue('paused', '--partitions 1')
     const runs = []
     await startJavaWorker('paused', (run) => runs.push(run))
@@ -82,16 +82,12 @@ describe('a queue on three brokers', { skip: without('java') }, () => {
     await cli.ok('queue pause paused')
     await waitForMetadata(cluster)
     await client.send('paused', [{ value: 'ACCEPT' }, { value: 'ACCEPT', delay: '1s' }])
-    const abort = new AbortController()
-    const moving = cli.ok('queue timers paused', { signal: abort.signal })
-    t.after(() => abort.abort())
     await until('both jobs wait', async () => (await cli.json('queue describe paused')).waiting === 2, patience)
     assert.equal(runs.length, 1)
     await cli.ok('queue resume paused')
     await until('both jobs have run', () => runs.length === 3, patience)
     assert.ok(runs.every(({ count }) => count === 1))
-    abort.abort()
-    await Promise.all([moving, java.run('shareWorkersStop')])
+    await java.run('shareWorkersStop')
   })
 
   /** Each writes one job with its default settings. */

@@ -95,11 +95,10 @@ const newQueue = v.strictObject({
   attempts: v.optional(integerField(...ranges.attempts)),
   backoffMs: duration,
   maxBackoffMs: duration,
-  delayMs: v.optional(described(integerField(0, longDurationMsMax), 'Deprecated: send each job with its own delay.')),
   lockDurationMs: duration,
   keepFinishedMs: duration,
   rateLimit: v.optional(described(rateLimit, rateLimitMeaning)),
-  jobDelays: v.optional(described(v.boolean(), 'Deprecated: a queue gets its timer topic on first use.')),
+  jobDelays: v.optional(described(v.literal(true), 'Creates the timer topic now instead of on first use.')),
   partitions: v.optional(integerField(...ranges.partitionCount)),
   replicationFactor: v.optional(integerField(...ranges.replicationFactor)),
 })
@@ -121,7 +120,7 @@ function createOptions({ name: _name, ...options }: Shape<typeof newQueue>): str
   return Object.entries(options).flatMap(([key, value]) => {
     const flag = key.replace(/Ms$/, '').replace(/[A-Z]/g, (it) => `-${it.toLowerCase()}`)
     if (typeof value === 'object') return [`--${flag}`, rateLimitText(value)]
-    return typeof value === 'boolean' ? `--${value ? '' : 'no-'}${flag}` : [`--${flag}`, String(value)]
+    return value === true ? `--${flag}` : [`--${flag}`, String(value)]
   })
 }
 

@@ -6,7 +6,7 @@ import { groupPrefix } from '../../../network/security/principal.ts'
 import { decodeText } from '../../../node/text-encoding.ts'
 import { isValidTopicName, topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { type AclBinding, bindingsOf } from '../../acl-bindings.ts'
-import { queueKeys } from '../../queues/queue.ts'
+import { deliveryDelayKey, queueKeys } from '../../queues/queue.ts'
 import type { DeclaredGroup, DeclaredQueue, DeclaredQuota, DeclaredTopic, DeclaredUser, Resources } from '../declared.ts'
 import { reservedTopicsOf } from '../queue-names.ts'
 import { type Path, Problems } from './problems.ts'
@@ -122,15 +122,16 @@ class SectionReader {
     const [entry, config] = [this.entry(schema.queue, path, body), this.config(path, body)]
     if (entry === undefined) return undefined
     const { backoff, maxBackoff, delay, lockDuration, keepFinished, rateLimit, ...rest } = entry
-    for (const option of ['delay', 'keepFinished'] as const) {
-      const key = queueKeys[`${option}Ms`]
+    for (const [option, key] of [
+      ['delay', deliveryDelayKey],
+      ['keepFinished', queueKeys.keepFinishedMs],
+    ] as const) {
       if (entry[option] !== undefined && config.has(key))
         this.problems.add([...path, 'config', key], `"${option}" sets this key too. Keep one.`)
     }
     const times = {
       backoffMs: backoff,
       maxBackoffMs: maxBackoff,
-      delayMs: delay,
       lockDurationMs: lockDuration,
       keepFinishedMs: keepFinished,
     }
@@ -138,7 +139,7 @@ class SectionReader {
       ...rest,
       ...times,
       name,
-      config,
+      config: delay === undefined ? config : new Map(config).set(deliveryDelayKey, String(Math.round(delay))),
       written: writtenIn(body),
       deadLetterConfig: entry.deadLetterConfig && dead,
       deadLetterWritten: writtenIn(body, 'deadLetterConfig'),

@@ -82,6 +82,12 @@ test('names and long numbers keep their text', () => {
   }
 })
 
+test("a queue's delay from an export is a topic setting, and jobDelays can only be true", () => {
+  const [queue] = parseResources('queues: { jobs: { delay: 10m, jobDelays: true } }').queues ?? []
+  assert.deepEqual([queue?.config, queue?.jobDelays], [new Map([['odradek.share.delivery.delay.ms', '600000']]), true])
+  assert.throws(() => parseResources('queues: { jobs: { jobDelays: false } }'), /jobDelays.*Expected true/)
+})
+
 test('2,000 topics can merge anchors, where own keys and earlier anchors win', () => {
   const lines = Array.from({ length: 2_000 }, (_, at) => `  t${at}: { partitions: 9, <<: [*a, *b] }\n`)
   const { topics = [] } = parseResources(

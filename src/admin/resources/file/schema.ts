@@ -65,6 +65,13 @@ const flag = v.optional(
   ),
 )
 
+const onlyTrue = v.optional(
+  v.pipe(
+    v.union([v.literal(true), v.picklist(['true', 'True', 'TRUE'])], 'Expected true. Otherwise remove the field.'),
+    v.transform(() => true as const),
+  ),
+)
+
 /** Such text is more likely a list that lacks its brackets, or the space after a dash. */
 export const isSingleName = (given: unknown): given is string => typeof given === 'string' && !/^-|[\s,;]/.test(given)
 const notList = 'Expected one name, or a list, as in [a, b].'
@@ -115,11 +122,12 @@ export const queue = entry({
   attempts: v.optional(integer(ranges.attempts)),
   backoff: duration,
   maxBackoff: duration,
+  // Files that releases up to 0.8.0 exported have it for the topic setting odradek.share.delivery.delay.ms.
   delay: duration,
   lockDuration: duration,
   keepFinished: duration,
   rateLimit: v.optional(fields({ max: integer(rateLimitRanges.max), per: quantity((it) => readDuration(it, ...rateLimitRanges.perMs)) })),
-  jobDelays: flag,
+  jobDelays: onlyTrue,
   deadLetterConfig: v.optional(topicConfig),
 })
 

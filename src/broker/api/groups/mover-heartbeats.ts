@@ -36,7 +36,7 @@ export function servingMovers(broker: GroupHandlersContext, handler: HeartbeatHa
   }
 }
 
-/** The `queue delete` of release 0.6.0 refuses a group with members. A purge pauses the group, and must see the mover until it has left. */
+/** `queue delete` refuses a group with members. A purge pauses the group, and must see the mover until it has left. */
 export function isHiddenMember({ configs }: ClusterImage, groupId: string, clientId: string): boolean {
   return groupId.endsWith(moverGroupSuffix) && isMoverClientId(clientId) && !isPaused(configs.of(ResourceType.GROUP, groupId))
 }

@@ -9,7 +9,7 @@ import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../../../admin/queues/delete-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { listDeadJobs } from '../../../admin/queues/list-dead-jobs.ts'
-import { Settings } from '../../../admin/queues/queue.ts'
+import { deliveryDelayKey, Settings } from '../../../admin/queues/queue.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteTopic } from '../../../admin/topic-changes.ts'
 import { openClient } from '../../../client/client.ts'
@@ -22,7 +22,7 @@ import { start } from './backup-restore-fixture.test.ts'
 test("a backup and a restore that name only a queue's topic bring the whole queue", async () => {
   const { world, store, restore, read, produce } = await start(1, { 'share.coordinator.state.topic.min.isr': '1' })
   const admin = world.admin()
-  const queue = { name: 'jobs', attempts: 3, backoffMs: 700, delayMs: 60_000 }
+  const queue = { name: 'jobs', attempts: 3, backoffMs: 700, config: new Map([[deliveryDelayKey, '60000']]) }
   await world.run(createQueue(admin, queue))
   await produce('dlq.jobs')
   await world.run(createBackup(admin, store, { topics: ['jobs'] }))

@@ -24,6 +24,7 @@ import { endTransactionBatch } from '../../../protocol/records/control-batches.t
 import { ask, createTopic } from '../../../sim/cluster-requests.ts'
 import { clientOf, loadRegistries, registryProperties } from '../../schema-registry/fixture.test.ts'
 import { leaderEpoch, offsetOf, start } from './backup-restore-fixture.test.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 function commitMarker(offset: number, producerId: number): Buffer {
   const batch = endTransactionBatch({ producerId, producerEpoch: 0, coordinatorEpoch: 3, committed: true }, 1)
@@ -133,7 +134,7 @@ test('a group that reads the topic keeps it read-only, and a finished restore ne
 test('a restored queue has its rate limit', async () => {
   const { world, store, restore } = await start(1, { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' })
   const [admin, rateLimit] = [world.admin(), { max: 1_000, perMs: 86_400_000 }]
-  await world.run(createQueue(admin, { name: 'jobs', partitions: 1, rateLimit, jobDelays: false }))
+  await world.run(createQueueWithoutTimers(admin, { name: 'jobs', partitions: 1, rateLimit }))
   await world.run(createBackup(admin, store, {}))
   await world.run(deleteQueue(admin, await world.run(planQueueDeletion(admin, 'jobs'))))
   assert.deepEqual((await restore({ topics: ['jobs'] })).failed, [])

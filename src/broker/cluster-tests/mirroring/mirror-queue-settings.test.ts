@@ -12,7 +12,7 @@ import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import { changeConfigs } from '../../../admin/propagation.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
-import { queueKeys } from '../../../admin/queues/queue.ts'
+import { deliveryDelayKey, queueKeys } from '../../../admin/queues/queue.ts'
 import { createTopic } from '../../../admin/topic-changes.ts'
 import { matchesGroup } from '../../../metadata/mirror-patterns.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
@@ -20,7 +20,15 @@ import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 const syncMs = 3_000
 const rateLimit = { max: 10, perMs: 60_000 }
-const queue = { name: 'jobs', rateLimit, attempts: 8, backoffMs: 700, delayMs: 60_000, keepFinishedMs: 5_000, lockDurationMs: 20_000 }
+const queue = {
+  name: 'jobs',
+  rateLimit,
+  attempts: 8,
+  backoffMs: 700,
+  config: new Map([[deliveryDelayKey, '60000']]),
+  keepFinishedMs: 5_000,
+  lockDurationMs: 20_000,
+}
 const wholeQueue = ['dlq.jobs', 'jobs', 'jobs.timers']
 const coordinators = {
   'transaction.state.log.num.partitions': '1',
@@ -68,7 +76,7 @@ test('a queue stays whole through a promotion, a failback and a failover that na
   assert.deepEqual((await west.run(promote(west.admin(), 'east', { topics, confirm }))).topics.toSorted(), wholeQueue)
   assert.equal((await west.run(createQueue(west.admin(), { ...queue, attempts: 3 }))).created, false)
 
-  await west.run(Promise.all([change(west, 'group', queueKeys.lockDurationMs), change(west, 'topic', queueKeys.delayMs)]))
+  await west.run(Promise.all([change(west, 'group', queueKeys.lockDurationMs), change(west, 'topic', deliveryDelayKey)]))
   const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west), topics }))
   await east.run(failback(east.admin(), plan))
   await east.clock.advance(syncMs)

@@ -5,7 +5,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createLink } from '../../../admin/mirrors/links.ts'
 import { failover } from '../../../admin/mirrors/switch-over.ts'
-import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { openClient } from '../../../client/client.ts'
 import { RejectJob } from '../../../client/worker/reject-job.ts'
@@ -14,6 +13,7 @@ import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { MirrorPartition } from '../../mirroring/fetch/mirror-partition.ts'
 import { mirrorStateOf } from '../../replicas/features/replica-features.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const syncMs = 5_000
 const properties = Object.fromEntries(
@@ -46,7 +46,7 @@ test('a retried job survives a failover if the gap of its dead letter reaches th
   t.mock.getter(MirrorPartition.prototype, 'isActive', function (this: MirrorPartition) {
     return !stalled.has(this.hosted.topic) && this.hosted.isLeader && mirrorStateOf(this.hosted)?.state === 'mirroring'
   })
-  await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1, jobDelays: false }))
+  await east.run(createQueueWithoutTimers(east.admin(), { name: 'jobs', partitions: 1 }))
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['.*'] }))
   const client = await connect(east)
   await east.run(client.send('jobs', { key: 'mirrored', value: '' }))

@@ -9,7 +9,6 @@ import { failback, planFailback } from '../../../admin/mirrors/failback.ts'
 import { createLink } from '../../../admin/mirrors/links.ts'
 import { alterMirror } from '../../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
-import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { countDeadJobs } from '../../../admin/queues/dead-jobs.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { countSelectedJobs } from '../../../admin/queues/list-dead-jobs.ts'
@@ -26,6 +25,7 @@ import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { OffsetSync } from '../../mirroring/sync/offset-sync.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
 const syncMs = 5_000
@@ -83,7 +83,7 @@ async function startGroup(world: ClusterWorld): Promise<void> {
 }
 
 async function addQueue(world: ClusterWorld): Promise<void> {
-  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, backoffMs: 300_000, jobDelays: false }))
+  await world.run(createQueueWithoutTimers(world.admin(), { name: 'jobs', partitions: 1, backoffMs: 300_000 }))
   await startGroup(world)
 }
 

@@ -27,19 +27,15 @@ import { timerTopicOfQueue } from '../../metadata/queues.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
 import { openClient } from '../../../client/client.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
-import { movedJob } from './moved-job-fixture.test.ts'
+import { movedJob, withoutMovers } from './moved-job-fixture.test.ts'
 
 const syncMs = 5_000
 const timers = { topic: 'jobs.timers', partition: 0 }
-/** The tests move the jobs themselves. */
-const properties = {
-  'odradek.queue.timers.enable': 'false',
-  ...Object.fromEntries(
-    ['transaction.state.log', 'share.coordinator.state.topic'].flatMap((topic) =>
-      ['num.partitions', 'replication.factor', 'min.isr'].map((key) => [`${topic}.${key}`, '1'] as const),
-    ),
+const properties = Object.fromEntries(
+  ['transaction.state.log', 'share.coordinator.state.topic'].flatMap((topic) =>
+    ['num.partitions', 'replication.factor', 'min.isr'].map((key) => [`${topic}.${key}`, '1'] as const),
   ),
-}
+)
 
 async function append(world: ClusterWorld, topic: string, partition = 0, batch = batchOf('job')): Promise<void> {
   assert.equal((await produceRaw(world, 1, { topic, partition }, batch)).errorCode, ErrorCode.NONE)
@@ -79,7 +75,8 @@ async function mirrored(changes: LinkChanges = {}, prepare?: (west: ClusterWorld
   return { east, west, alter }
 }
 
-test("a mirror keeps a delayed job and the movers' position until the moved job has arrived", async () => {
+test("a mirror keeps a delayed job and the movers' position until the moved job has arrived", async (t) => {
+  withoutMovers(t)
   const { east, west, alter } = await mirrored()
   const logStart = async () => (await west.run(listOffsets(west.admin(), [timers], earliestTimestamp)))[0]?.offset
   await alter('pause', 'jobs')
@@ -91,7 +88,8 @@ test("a mirror keeps a delayed job and the movers' position until the moved job 
   assert.deepEqual([(await positions(west)).movers, await logStart()], [1, 1])
 })
 
-test('progress waits for every timer partition, and a promotion keeps the queue together', async () => {
+test('progress waits for every timer partition, and a promotion keeps the queue together', async (t) => {
+  withoutMovers(t)
   const { east, west, alter } = await mirrored()
   await alter('pause', timers.topic)
   await moveTo(east, timers.topic, 25)
@@ -105,7 +103,8 @@ test('progress waits for every timer partition, and a promotion keeps the queue 
   await append(west, timers.topic)
 })
 
-test('a missing timer topic is reported, and holds the progress unless the link excludes it', async () => {
+test('a missing timer topic is reported, and holds the progress unless the link excludes it', async (t) => {
+  withoutMovers(t)
   for (const isExcluded of [false, true]) {
     const { east, west } = await (isExcluded
       ? mirrored({ excludedTopics: [timers.topic] })
@@ -116,7 +115,8 @@ test('a missing timer topic is reported, and holds the progress unless the link 
   }
 })
 
-test('a restore renames the timer topic and its group with the queue, and repeats the moves to an incomplete topic', async () => {
+test('a restore renames the timer topic and its group with the queue, and repeats the moves to an incomplete topic', async (t) => {
+  withoutMovers(t)
   const { world, store, restore } = await start(1, properties)
   await addQueue(world)
   await append(world, 'jobs')
@@ -146,8 +146,6 @@ test('a restore renames the timer topic and its group with the queue, and repeat
   assert.deepEqual(offsetsWithout(timers.topic), { jobs: 0, 'jobs:timers': 0 })
 })
 
-const withMovers = { ...properties, 'odradek.queue.timers.enable': 'true' }
-
 async function sendDelayed(world: ClusterWorld, value: string, delays: readonly number[]) {
   const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError() {} } }))
   const jobs = delays.map((delay) => ({ value, delay }))
@@ -168,7 +166,7 @@ async function waitingAndDelayed(world: ClusterWorld, queue = 'jobs') {
 }
 
 test('brokers move jobs only on the writable site, and a promotion repeats no move', async () => {
-  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  const { east, west } = await startSites({ east: { properties }, west: { properties } })
   await addDelayedJobs(east)
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'], groups: ['jobs'] }))
   await west.clock.advance(syncMs)
@@ -179,7 +177,7 @@ test('brokers move jobs only on the writable site, and a promotion repeats no mo
 })
 
 test('a broker continues the moves of a restored queue at the restored position', async () => {
-  const { world, store, restore } = await start(1, withMovers)
+  const { world, store, restore } = await start(1, properties)
   await addDelayedJobs(world)
   await world.run(createBackup(world.admin(), store, { topics: ['jobs'] }))
   assert.deepEqual((await restore({ topics: ['jobs'], renames: new Map([['jobs', 'old']]) })).failed, [])
@@ -189,7 +187,7 @@ test('a broker continues the moves of a restored queue at the restored position'
 
 for (const isShared of [true, false])
   test(`a failback saves only the lost jobs, once each, from ${isShared ? 'a mirrored' : "the site's own"} timer topic`, async () => {
-    const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+    const { east, west } = await startSites({ east: { properties }, west: { properties } })
     await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1 }))
     if (isShared) await sendDelayed(east, 'kept', [11_000, 3_600_000])
     await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
@@ -214,7 +212,7 @@ for (const isShared of [true, false])
   })
 
 test('a failback does not leave out a timer topic that only the returning site has', async () => {
-  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  const { east, west } = await startSites({ east: { properties }, west: { properties } })
   await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1 }))
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
   await west.clock.advance(syncMs)
@@ -240,14 +238,14 @@ test('a mirror and a restore take a moved job that exceeds max.message.bytes', a
     await world.run(changeConfigs(world.admin(), { type: 'topic', name: 'jobs', changes }))
     await world.clock.advance(3_000)
   }
-  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  const { east, west } = await startSites({ east: { properties }, west: { properties } })
   await moveLargeJob(east)
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
   await west.clock.advance(syncMs)
   await west.run(promote(west.admin(), 'east'))
   assert.deepEqual(await waitingAndDelayed(west), [1, 0])
 
-  const { world, store, restore } = await start(1, withMovers)
+  const { world, store, restore } = await start(1, properties)
   await moveLargeJob(world)
   await world.run(createBackup(world.admin(), store, { topics: ['jobs'] }))
   assert.deepEqual((await restore({ topics: ['jobs'], renames: new Map([['jobs', 'old']]) })).failed, [])

@@ -18,6 +18,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { keepsHandledField } from '../../../protocol/share-status-fields.ts'
 import { produceRaw, requestMs } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { withoutMovers } from './moved-job-fixture.test.ts'
 
 const name = 'jobs'
 
@@ -110,9 +111,10 @@ test('a job stays dead once if a failover has kept its moved letter but not the 
   assert.equal(valuesOf(await dead()), 'v1')
 })
 
-test('a job that died in the timer topic returns there', async () => {
+test('a job that died in the timer topic returns there', async (t) => {
+  withoutMovers(t)
   const timer = letter(0, { topic: 'jobs.timers', group: 'jobs:timers', partition: 9 }, { '__job.due': 5, '__job.retries': 1 })
-  const { world, admin, stored } = await start([timer, letter(1)], { 'odradek.queue.timers.enable': 'false' })
+  const { world, admin, stored } = await start([timer, letter(1)])
   assert.equal((await world.run(retryQueue(admin, name))).retried, 2)
   const timers = (await stored('jobs.timers')).map((it) => [it.partition, valuesOf(it.headers)])
   assert.deepEqual([timers, valuesOf(await stored(name))], [[[0, '5']], 'v1'])

@@ -24,6 +24,7 @@ import { batchOf, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { movedJob } from './moved-job-fixture.test.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const [name, timers] = ['jobs', 'jobs.timers']
 const syncMs = 5_000
@@ -52,7 +53,7 @@ async function start(count = 1, more: Readonly<Record<string, string>> = {}) {
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 300_000)
-  const create = (jobDelays?: boolean) => run(createQueue(admin, { name, partitions: 1, replicationFactor: count, jobDelays }))
+  const create = () => run(createQueue(admin, { name, partitions: 1, replicationFactor: count }))
   const client = await run(
     openClient(world.clientPorts(), { bootstrap: world.endpoints, sendTimeoutMs: 15_000, reporter: { emit() {}, onError() {} } }),
   )
@@ -62,7 +63,6 @@ async function start(count = 1, more: Readonly<Record<string, string>> = {}) {
 test('plain jobs, workers and admin clients create no timer topic, and a producer does without auto-creation', async () => {
   const { world, run, create, client } = await start(1, { 'auto.create.topics.enable': 'false' })
   for (const created of [true, false]) assert.deepEqual(await create().then((it) => [it.created, it.timerTopic]), [created, timers])
-  await assert.rejects(create(false), /with job delays.*pending=false/)
   await run(client.send(name, { value: 'plain' }))
   await run(new Promise((resolve) => client.work(name, resolve)))
   await world.clock.advance(syncMs)
@@ -70,8 +70,8 @@ test('plain jobs, workers and admin clients create no timer topic, and a produce
 })
 
 test('a queue without job delays gets no topic of that name', async () => {
-  const { world, create, delay } = await start()
-  await create(false)
+  const { world, admin, run, delay } = await start()
+  await run(createQueueWithoutTimers(admin, { name, partitions: 1 }))
   await assert.rejects(delay(), { code: 'DELAY_UNSUPPORTED' })
   assert.equal(await lookUp(world), 0)
 })

@@ -7,7 +7,7 @@ import { describeSharePartitions } from '../../../admin/groups/share-partitions.
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
-import type { NewQueue } from '../../../admin/queues/queue.ts'
+import { deliveryDelayKey, type NewQueue } from '../../../admin/queues/queue.ts'
 import { Prng } from '../../../base/prng.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import { startCluster } from '../../../client/fixture.test.ts'
@@ -94,7 +94,7 @@ test("a Kafka client's failed job waits in the timer topic, and its count, limit
 })
 
 test("RetryJob does not wait for the queue's delay again", async () => {
-  const { until, send, retryOnce, runs } = await start({ delayMs: 6_000, jobDelays: true })
+  const { until, send, retryOnce, runs } = await start({ config: new Map([[deliveryDelayKey, '6000']]), jobDelays: true })
   await send('a')
   retryOnce(1_000)
   await until(() => runs.length === 2)

@@ -7,7 +7,7 @@ import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { PageBudget, scannedRecordsMax } from '../../../admin/queues/job-page.ts'
 import { listJobs } from '../../../admin/queues/list-jobs.ts'
 import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
-import type { NewQueue } from '../../../admin/queues/queue.ts'
+import { deliveryDelayKey, type NewQueue } from '../../../admin/queues/queue.ts'
 import { describeTopic } from '../../../admin/topics.ts'
 import { startCluster } from '../../../client/fixture.test.ts'
 import { RejectJob } from '../../../client/worker/reject-job.ts'
@@ -80,7 +80,7 @@ for (const [topic, backoffMs] of [
   })
 
 test("a job is listed once while it moves, and is delayed during the queue's delay", async () => {
-  const { world, values, send } = await start({ delayMs: 5_000, partitions: 2 })
+  const { world, values, send } = await start({ config: new Map([[deliveryDelayKey, '5000']]), partitions: 2 })
   await send(['own delay'], { delay: '14s', partition: 1 })
   for (const partition of [0, 1]) await send([`${partition}a`, `${partition}b`], { partition })
   assert.deepEqual([await values('waiting'), await values('delayed', { limit: 3 })], [[], ['0a', '0b', '1a', '1b', 'own delay']])

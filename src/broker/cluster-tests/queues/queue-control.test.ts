@@ -23,6 +23,7 @@ import { openClient } from '../../../client/client.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const name = 'jobs'
 const movers = 'jobs:timers'
@@ -75,10 +76,9 @@ async function start(properties: Readonly<Record<string, string>> = {}) {
   }
 }
 
-test("an existing queue gets a timer topic unless the user declines it, with its own topic's settings", async () => {
+test("an existing queue gets a timer topic, with its own topic's settings", async () => {
   const { admin, run, create } = await start()
-  assert.equal((await create({ jobDelays: false, keepFinishedMs: 5_000 })).timerTopic, null)
-  assert.equal((await create({ jobDelays: false })).created, false)
+  await run(createQueueWithoutTimers(admin, { name, keepFinishedMs: 5_000 }))
   const added = await create()
   assert.deepEqual([added.created, added.timerTopic], [true, 'jobs.timers'])
   assert.equal((await create()).created, false)
@@ -91,7 +91,6 @@ test("an existing queue gets a timer topic unless the user declines it, with its
     ['5000', '5000000', '-1'],
   )
   assert.equal((await create({ jobDelays: true })).created, false)
-  await assert.rejects(create({ jobDelays: false }), /with the timer topic jobs.timers/)
 })
 
 test('a queue adopts the plain topic that an early job has created, and runs that job', async () => {

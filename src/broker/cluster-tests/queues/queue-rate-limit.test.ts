@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { changeConfigs } from '../../../admin/propagation.ts'
-import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'
@@ -12,6 +11,7 @@ import { openClient } from '../../../client/client.ts'
 import { parseRateLimit, rateLimitKey } from '../../../config/queue-rate-limit.ts'
 import { SHARE_STATE_TOPIC } from '../../../protocol/internal-topics.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const name = 'jobs'
 const dayMs = 86_400_000
@@ -28,7 +28,7 @@ async function start(limit: string, { nodes = 3, partitions = 3, stateReplicas =
   await world.startAll()
   const admin = world.admin()
   const rateLimit = parseRateLimit(limit) ?? assert.fail()
-  await world.run(createQueue(admin, { name, partitions, rateLimit, jobDelays: false }))
+  await world.run(createQueueWithoutTimers(admin, { name, partitions, rateLimit }))
   const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError() {} } }))
   const starts: { at: Millis; partition: number }[] = []
   return {

@@ -6,10 +6,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { evaluateHealth } from '../../../admin/health/evaluate.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
-import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { listDeadJobs } from '../../../admin/queues/list-dead-jobs.ts'
-import type { QueueOptions } from '../../../admin/queues/queue.ts'
+import { deliveryDelayKey, type NewQueue } from '../../../admin/queues/queue.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteRecords } from '../../../admin/records/delete-records.ts'
 import { MetricWriter } from '../../../base/metrics/writer.ts'
@@ -20,12 +19,13 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { CoordinatorPersister } from '../../share/coordinator-persister.ts'
+import { createQueueWithoutTimers } from '../../../client/fixture.test.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
 const name = 'jobs'
 const limit = { timeoutMs: 30_000 }
 
-async function start(options: QueueOptions = {}) {
+async function start(options: Partial<NewQueue> = {}) {
   const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
     [`${it}.num.partitions`, '1'] as const,
     [`${it}.replication.factor`, '1'] as const,
@@ -34,7 +34,7 @@ async function start(options: QueueOptions = {}) {
   const world = new ClusterWorld(1, 1, { ...Object.fromEntries(internal), ...minIsr })
   await world.startAll()
   const admin = world.admin()
-  await world.run(createQueue(admin, { name, partitions: 1, backoffMs: 300_000, lockDurationMs: 60_000, jobDelays: false, ...options }))
+  await world.run(createQueueWithoutTimers(admin, { name, partitions: 1, backoffMs: 300_000, lockDurationMs: 60_000, ...options }))
   const node = world.leaderOf(name, 0)
   const topicId = (await world.run(admin.metadata([name]))).topics[0]?.topicId ?? ''
   const reporter = { emit: () => {}, onError: () => {} }
@@ -97,7 +97,7 @@ async function start(options: QueueOptions = {}) {
 }
 
 test('the counts are metrics without a worker too, and a retry ends the dead jobs, also those that stay in the topic', async () => {
-  const { world, admin, client, send, metrics, describe, join } = await start({ delayMs: 1_000 })
+  const { world, admin, client, send, metrics, describe, join } = await start({ config: new Map([[deliveryDelayKey, '1000']]) })
   await send(10)
   assert.equal(await metrics(), '0 completed, 0 failed, 0 waiting, 10 delayed, 0 retrying, 0 running, 0 dead')
   await world.run(client.transaction((it) => it.send('dlq.jobs', { value: 'foreign' })))

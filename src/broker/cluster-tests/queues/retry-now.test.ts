@@ -125,9 +125,7 @@ test('one fast clock among two does not postpone the request', async () => {
   assert.deepEqual(await runsWithin(5_000), ['broken 2'])
 })
 
-test('the request is refused if it is invalid, or if no broker would move the jobs', async () => {
-  const { admin, run, set } = await start(1_000)
+test('the request is refused if it is invalid', async () => {
+  const { set } = await start(1_000)
   await assert.rejects(set('group', retryNowKey, 'true'), /invalid value/)
-  await set('broker', 'odradek.queue.timers.enable', 'false')
-  await assert.rejects(run(retryNow(admin, 'jobs')), /timers.enable is false/)
 })

@@ -1,8 +1,8 @@
 // @tier integration
 // @needs only-cpu
-// The broker's rules for timer topics and paused queues, without the client's mover.
+// The broker's rules for timer topics and paused queues, without a mover.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { evaluateHealth } from '../../../admin/health/evaluate.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
 import { MetricWriter } from '../../../base/metrics/writer.ts'
@@ -12,18 +12,18 @@ import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
-import { brokerTimeField, queueQueryField, queueTimersField } from '../../../protocol/queues/queue-fields.ts'
+import { brokerTimeField, queueQueryField } from '../../../protocol/queues/queue-fields.ts'
 import { shareStallsField } from '../../../protocol/share-status-fields.ts'
 import { ask, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { movedJob } from './moved-job-fixture.test.ts'
+import { movedJob, withoutMovers } from './moved-job-fixture.test.ts'
 
 const [queue, timers, movers] = ['jobs', 'jobs.timers', 'jobs:timers']
 const limit = { timeoutMs: 30_000 }
 
-async function start(timerConfigs: Record<string, string> = { [timersKey]: '5000' }) {
+async function start(t: TestContext, timerConfigs: Record<string, string> = { [timersKey]: '5000' }) {
+  withoutMovers(t)
   const world = new ClusterWorld(1, 1, {
-    'odradek.queue.timers.enable': 'false',
     'log.retention.check.interval.ms': '500',
     'offsets.retention.minutes': '1',
     'offsets.retention.check.interval.ms': '5000',
@@ -83,8 +83,8 @@ async function start(timerConfigs: Record<string, string> = { [timersKey]: '5000
   return { world, node, queueId, topicId, configure, send, commit, describe, heartbeat, metrics, logStartAfter }
 }
 
-test('movers get the time, and lose their sessions during a purge or without read_committed', async () => {
-  const { world, node, configure, heartbeat } = await start()
+test('movers get the time, and lose their sessions during a purge or without read_committed', async (t) => {
+  const { world, node, configure, heartbeat } = await start(t)
   const before = Math.floor(world.node(node).clock.wall())
   const joined = await heartbeat(0)
   const now = brokerTimeField.read(joined)?.now ?? NaN
@@ -102,8 +102,8 @@ test('movers get the time, and lose their sessions during a purge or without rea
   assert.equal((await heartbeat(-1)).errorCode, ErrorCode.NONE)
 })
 
-test('the names alone change nothing for a topic or a group', async () => {
-  const { heartbeat, send, commit, logStartAfter, metrics } = await start({})
+test('the names alone change nothing for a topic or a group', async (t) => {
+  const { heartbeat, send, commit, logStartAfter, metrics } = await start(t, {})
   await send(2)
   await commit(1)
   assert.equal(await logStartAfter(12_000), 0)
@@ -112,8 +112,8 @@ test('the names alone change nothing for a topic or a group', async () => {
   assert.deepEqual([joined.errorCode, brokerTimeField.read(joined)], [ErrorCode.NONE, null])
 })
 
-test('without movers, their offsets stay, and late jobs are a stall instead of a lag', async () => {
-  const { world, node, topicId, configure, send, commit, describe, metrics, logStartAfter } = await start({ [timersKey]: '-1' })
+test('without movers, their offsets stay, and late jobs are a stall instead of a lag', async (t) => {
+  const { world, node, topicId, configure, send, commit, describe, metrics, logStartAfter } = await start(t, { [timersKey]: '-1' })
   await send(5)
   await send(1, 7)
   for (const groupId of [movers, 'other']) await commit(2, { groupId })
@@ -137,8 +137,8 @@ test('without movers, their offsets stay, and late jobs are a stall instead of a
   assert.doesNotMatch(await metrics(), /reason="timers-overdue"/)
 })
 
-test('a job with an append time in the future is overdue by the monotonic clock', async () => {
-  const { world, node, send, describe } = await start()
+test('a job with an append time in the future is overdue by the monotonic clock', async (t) => {
+  const { world, node, send, describe } = await start(t)
   world.node(node).clock.wallShiftMs = 1_800_000
   await send(1)
   world.node(node).clock.wallShiftMs = 0
@@ -147,8 +147,8 @@ test('a job with an append time in the future is overdue by the monotonic clock'
   assert.deepEqual(await describe(), [1, 'timers-overdue'])
 })
 
-test("a record is deleted some time after its move, and after its partition's delay", async () => {
-  const { send, commit, logStartAfter } = await start()
+test("a record is deleted some time after its move, and after its partition's delay", async (t) => {
+  const { send, commit, logStartAfter } = await start(t)
   await send(5)
   await send(1, 6)
   await commit(1, { partitionIndex: 6, committedLeaderEpoch: -1 })
@@ -159,8 +159,8 @@ test("a record is deleted some time after its move, and after its partition's de
   assert.deepEqual([await logStartAfter(20_000), await logStartAfter(0, 6)], [2, 1])
 })
 
-test('a position deletes only the records of the log that the mover read', async () => {
-  const { world, node, send, commit, describe, logStartAfter } = await start({ [timersKey]: '0' })
+test('a position deletes only the records of the log that the mover read', async (t) => {
+  const { world, node, send, commit, describe, logStartAfter } = await start(t, { [timersKey]: '0' })
   await send(2)
   for (const [offset, committedLeaderEpoch] of [
     [9, -1],
@@ -178,8 +178,8 @@ test('a position deletes only the records of the log that the mover read', async
   assert.deepEqual([await logStartAfter(2_000), await describe()], [2, [3]])
 })
 
-test('a paused group gets no records but finishes its own, and a resume wakes its fetch', async () => {
-  const { world, node, queueId, configure, send, metrics } = await start()
+test('a paused group gets no records but finishes its own, and a resume wakes its fetch', async (t) => {
+  const { world, node, queueId, configure, send, metrics } = await start(t)
   await send(2, 0, queue)
   const member = { groupId: queue, memberId: 'a' }
   const peer = world.peer(node)
@@ -191,8 +191,7 @@ test('a paused group gets no records but finishes its own, and a resume wakes it
     const topics = [{ topicId: queueId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }]
     return peer.request(apis.shareFetch, 2, { ...member, ...bounds, shareSessionEpoch, topics, ...fields }, limit)
   }
-  const first = await world.run(fetch(0, [], queueQueryField.write({ needsQueue: true })))
-  assert.equal(queueTimersField.read(first)?.deadLetterTopic, 'dlq.jobs')
+  await world.run(fetch(0, [], queueQueryField.write({ needsQueue: true })))
   await configure(queue, pausedKey, 'true')
   const paused = (await world.run(fetch(1, [0]))).responses[0]?.partitions[0]
   assert.deepEqual([paused?.acknowledgeErrorCode, paused?.acquiredRecords], [ErrorCode.NONE, []])

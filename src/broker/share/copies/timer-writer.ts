@@ -39,10 +39,6 @@ export class TimerWriter {
     this.deps = deps
   }
 
-  get brokersMoveJobs(): boolean {
-    return this.context.view.config.queueTimersEnable
-  }
-
   clusterTime(): Timestamp {
     return this.context.clusterClock.earliest()
   }
@@ -77,7 +73,7 @@ export class TimerWriter {
 
   /** Without a mover, a copy would not return. In a compacted topic, it would replace a newer job with its key. */
   takesBackoffs(queue: string): boolean {
-    if (!this.brokersMoveJobs || !this.deps.topicCreator.mayHaveTimers(queue)) return false
+    if (!this.deps.topicCreator.mayHaveTimers(queue)) return false
     return !this.isPaused(queue) && !this.context.settings.of(queue).log.cleanupCompact
   }
 

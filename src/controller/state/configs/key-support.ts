@@ -32,9 +32,7 @@ export function unsupportedKeyRefusal(
 
 function retryNowObstacle({ image }: ControllerState, queue: string, value: string): string | null {
   if (parseRetryNow(value) === null) return `${retryNowKey} has an invalid value. Use "odradek queue retry-now"`
-  if (!isWritable(mirrorOf(image, queue))) return 'its topic is read-only here. Use the active site'
-  const isOff = image.configs.of(ResourceType.BROKER, '').get('odradek.queue.timers.enable')?.trim().toLowerCase() === 'false'
-  return isOff ? 'brokers move no delayed jobs while odradek.queue.timers.enable is false' : null
+  return isWritable(mirrorOf(image, queue)) ? null : 'its topic is read-only here. Use the active site'
 }
 
 /** Another broker would ignore a pause or a rate limit, or repeat delayed jobs by letting the movers' offsets expire. */

@@ -6,6 +6,7 @@ import { createLink } from '../../../admin/mirrors/links.ts'
 import { alterMirror } from '../../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
+import { deliveryDelayKey } from '../../../admin/queues/queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { Settings } from '../../../admin/queues/queue.ts'
 import { OdradekError } from '../../../base/odradek-error.ts'
@@ -100,7 +101,15 @@ export class QueueRun {
   private async runSteps(): Promise<void> {
     const { options, prng } = this.context
     await this.primary.start()
-    const queue = { name: queueName, lockDurationMs, ...options.queue, ...(options.firstUse === 'creation' && { jobDelays: true }) }
+    const { delayMs, ...queueOptions } = options.queue
+    const config = new Map([[deliveryDelayKey, String(delayMs)]])
+    const queue = {
+      name: queueName,
+      lockDurationMs,
+      ...queueOptions,
+      config,
+      ...(options.firstUse === 'creation' && { jobDelays: true as const }),
+    }
     await this.primary.command('queue create', (client) => createQueue(client, queue))
     await this.becomePrimary(this.primary)
     this.restartApplication()
@@ -169,7 +178,7 @@ export class QueueRun {
       const [node, byMs] = [prng.pick([mover, ...leaders]), prng.pick([1, -1]) * clockStepMs]
       await this.sender?.sendDelayed()
       checker.skipsQueueDelay = byMs > 0 ? leaders.includes(node) : node === mover
-      await this.clockSteps.run({ world, queue: queueName, movers: 'brokers', node, byMs, forMs: prng.between(300, 1_500) })
+      await this.clockSteps.run({ world, queue: queueName, node, byMs, forMs: prng.between(300, 1_500) })
       await this.sleep(this.context.options.queue.delayMs)
       checker.skipsQueueDelay = false
     },

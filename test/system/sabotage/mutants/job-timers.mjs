@@ -1,10 +1,10 @@
 // Bugs in delayed jobs: the mover, the broker's rules for timer topics, RetryJob, pauses and purges.
-const mover = 'client/worker/mover'
+const mover = 'broker/timers/mover'
 
 /** One edit, which the simulation of delayed jobs must detect. */
 const simulated = (module, find, replace, steps, overrides = {}) => ({
   edits: [{ file: `${module}.ts`, find, replace }],
-  detectors: [{ simulation: 'share-delays', seeds: 10, overrides: { steps, nodes: 1, movers: 'brokers', ...overrides } }],
+  detectors: [{ simulation: 'share-delays', seeds: 10, overrides: { steps, nodes: 1, ...overrides } }],
 })
 
 /** One edit of mirroring. Its test lets one topic lag. */
@@ -19,8 +19,7 @@ export const jobTimerMutants = [
     name: 'a move commits without its position',
     history: 'The next mover repeats the moved jobs',
     rule: 'Q-11',
-    ...simulated('client/consumer/committer', 'await transactions.sendOffsets(this.deps.member, progress, onRefused)', '', ['deploy'], {
-      movers: 'workers',
+    ...simulated('client/consumer/committer', 'await transactions.sendOffsets(this.deps.member, progress, onRefused)', '', ['moverCrash'], {
       interruptedAt: 'endTxn',
     }),
   },
@@ -28,23 +27,13 @@ export const jobTimerMutants = [
     name: 'timer records are deleted by their age alone',
     history: 'A month without workers loses the delayed jobs',
     rule: 'Q-11',
-    ...simulated('broker/share/unfinished/share-retention', 'Math.min(earlier.offset, expiredBelow)', 'expiredBelow', ['absence'], {
-      movers: 'workers',
-    }),
+    ...simulated('broker/share/unfinished/share-retention', 'Math.min(earlier.offset, expiredBelow)', 'expiredBelow', ['absence']),
   },
   {
-    name: 'the mover trusts its own wall clock',
-    history: 'A worker whose clock is a day ahead gets no delayed job into the queue',
-    rule: 'Q-11',
-    edits: [{ file: 'client/worker/timer-gate.ts', find: 'this.brokerTime + ageMs', replace: 'this.clock.wall()' }],
-    detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
-  },
-  {
-    name: "the mover extrapolates the coordinator's time without a limit",
-    history: 'A mover with a fast clock and no heartbeats releases jobs early',
+    name: 'a mover releases jobs without heartbeats',
     rule: 'Q-12',
-    edits: [{ file: 'client/worker/timer-gate.ts', find: ' || ageMs > brokerTimeAgeMsMax', replace: '' }],
-    detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
+    edits: [{ file: 'broker/timers/timer-gate.ts', find: 'mono - this.heartbeatAt > heartbeatAgeMsMax', replace: 'false' }],
+    detectors: [{ test: 'broker/timers/timer-gate.test.ts' }],
   },
   {
     name: 'a broker releases jobs by its outvoted clock',
@@ -129,23 +118,10 @@ export const jobTimerMutants = [
     ...simulated(mover, 'if (dueAt > now)', 'if (dueAt > now + 500)', []),
   },
   {
-    name: 'a move has a long transaction timeout',
-    history: 'A killed worker holds up all jobs of the queue',
-    rule: 'Q-13',
-    ...simulated(mover, 'firstMs: 3_000', 'firstMs: 12_000', ['moverCrash'], { interruptedAt: 'produce', movers: 'workers' }),
-  },
-  {
-    name: 'RetryJob uses an attempt',
-    history: 'A job dies of a rate limit',
-    rule: 'Q-14',
-    edits: [{ file: 'client/worker/copy-fallback.ts', find: 'usedAttempts: attempt - 1', replace: 'usedAttempts: attempt' }],
-    detectors: [{ test: 'client/worker/retry-job.test.ts' }],
-  },
-  {
     name: 'the mover trusts an append time in the future',
     history: "A short step of a broker's clock stops all later delayed jobs",
     rule: 'Q-11',
-    ...simulated('client/worker/timer-gate', '? seenAt : Number(timestamp)', '? Number(timestamp) : Number(timestamp)', ['clockStep']),
+    ...simulated('broker/timers/timer-gate', '? seenAt : Number(timestamp)', '? Number(timestamp) : Number(timestamp)', ['clockStep']),
   },
   {
     name: "a leader's copy forgets the attempts of earlier copies",

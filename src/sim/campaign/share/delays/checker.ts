@@ -57,7 +57,7 @@ export class DelayChecker {
   takeoverAt: Timestamp = 0
   /** The number of steps in progress that may hold up jobs for any time. */
   private outages = 0
-  private readonly excusedUntil = { ordinary: 0, delayed: 0 }
+  private excusedUntil = 0
   private readonly clock: Clock
   private readonly clockSteps: ClockSteps
   private readonly count: (outcome: string) => void
@@ -96,17 +96,15 @@ export class DelayChecker {
   checkArrivals(values: ReadonlySet<string>): TrackedJob[] {
     const missing = this.overdue.filter((it) => it.records.length === 0 && !values.has(it.name))
     for (const job of missing) {
-      const lateMs = this.latenessOf(job, 'delayed')
+      const lateMs = this.latenessOf(job)
       checkRule(lateMs <= lateMsMax, 'Q-13', () => `without workers, ${job.name} is not in the queue ${lateMs} ms after its time`)
     }
     return missing
   }
 
   /** Jobs may wait this long from now on. */
-  excuseLateness(delayedMs: Millis, ordinaryMs = delayedMs): void {
-    const { excusedUntil, clock } = this
-    excusedUntil.delayed = Math.max(excusedUntil.delayed, clock.wall() + delayedMs)
-    excusedUntil.ordinary = Math.max(excusedUntil.ordinary, clock.wall() + ordinaryMs)
+  excuseLateness(forMs: Millis): void {
+    this.excusedUntil = Math.max(this.excusedUntil, this.clock.wall() + forMs)
   }
 
   /** Jobs may wait until `recoveryMs` after the outage. */
@@ -119,8 +117,7 @@ export class DelayChecker {
 
   /** A wait that was excused before the wall clocks jumped can continue after it. */
   onClockJump(byMs: Millis): void {
-    this.excusedUntil.delayed += byMs
-    this.excusedUntil.ordinary += byMs
+    this.excusedUntil += byMs
   }
 
   /** A job that was due by the end of the purge may be on its way to a handler. */
@@ -186,15 +183,15 @@ export class DelayChecker {
     const type = isCopy || job.delayMs !== null ? 'delayed' : 'ordinary'
     this.count(isCopy ? 'delayed retries' : `${type} jobs`)
     if (this.outages > 0) return
-    const lateMs = this.latenessOf(job, type)
+    const lateMs = this.latenessOf(job)
     checkRule(lateMs <= lateMsMax, 'Q-13', () => `${isCopy ? 'the copy of ' : ''}${name} starts ${lateMs} ms late`)
-    if (type === 'delayed' && dueAt > this.excusedUntil.delayed) this.count('delays without an excuse for lateness')
+    if (type === 'delayed' && dueAt > this.excusedUntil) this.count('delays without an excuse for lateness')
   }
 
-  private latenessOf(job: TrackedJob, type: 'ordinary' | 'delayed'): Millis {
+  private latenessOf(job: TrackedJob): Millis {
     const heldMs = this.clockSteps.heldMs(job.name)
     const heldUntil = heldMs > 0 ? this.takeoverAt + heldMs : 0
-    return this.clock.wall() - Math.max(this.latestStartOf(job), this.excusedUntil[type], heldUntil)
+    return this.clock.wall() - Math.max(this.latestStartOf(job), this.excusedUntil, heldUntil)
   }
 
   private latestStartOf(job: TrackedJob): Timestamp {

@@ -10,7 +10,6 @@ import type { EventLog } from '../../../scenario/event-log.ts'
 export interface ClockStep {
   readonly world: ClusterWorld
   readonly queue: string
-  readonly movers: keyof typeof moverLagMs
   readonly node: NodeId
   /** Negative if the clock is behind. */
   readonly byMs: Millis
@@ -33,8 +32,8 @@ interface ActiveStep extends ClockStep {
 }
 
 const scanMs: Millis = 100
-/** After the correction, a mover finishes its transaction. In a worker, it first needs a heartbeat with the new time. */
-const moverLagMs = { brokers: 200, workers: 1_200 }
+/** After the correction, a mover finishes its transaction. */
+const moverLagMs: Millis = 200
 
 /** The broker whose clock releases delayed jobs. The simulated clusters have one offsets partition. */
 export function moverCoordinatorOf(world: ClusterWorld): NodeId {
@@ -66,7 +65,7 @@ export class ClockSteps {
     await this.keepScanning(world, forMs)
     world.node(node).clock.wallShiftMs -= byMs
     step.isCorrected = true
-    await this.keepScanning(world, moverLagMs[step.movers])
+    await this.keepScanning(world, moverLagMs)
     step.isOver = true
   }
 

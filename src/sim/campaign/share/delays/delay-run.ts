@@ -49,15 +49,12 @@ import { PlainConsumer } from './plain-consumer.ts'
 const runMsMax: Millis = 300_000
 /** The time in which movers take over partitions, or learn the brokers' time: a few heartbeats. */
 const rebalanceMs: Millis = 3_000
-/** A lost mover holds up delayed jobs until its session ends, and ordinary jobs until its transaction times out. */
-const lostMoverMs = { delayed: 7_000, ordinary: 3_000, raisedMax: 12_000 }
+/** A lost mover holds up jobs until another broker coordinates its group. */
+const lostMoverMs: Millis = 7_000
 /** After node faults, clients back off and transactions have longer timeouts. */
 const recoveryMs: Millis = 15_000
 const clockStepsMs: readonly Millis[] = [5_000, 1_800_000]
 const laterFaultKinds: readonly FaultKind[] = ['kill', 'killAll', 'stop', 'freeze', 'isolate', 'isolateFromClients', 'resets']
-
-/** A worker, or the id of a broker. */
-type Mover = AppProcess | NodeId
 
 /** One seed's scenario: a queue with delayed jobs goes through a list of steps, and must then finish every job. */
 export class DelayRun {
@@ -68,9 +65,7 @@ export class DelayRun {
   private readonly faults: Faults
   private readonly clockSteps: ClockSteps
   private readonly workers = new Set<AppProcess>()
-  /** By client id. A mover raises its timeout after a transaction has timed out. */
-  private readonly transactionTimeoutsMs = new Map<string, Millis>()
-  private onMoveRequest: ((request: MoveRequest, mover: Mover) => void) | null = null
+  private onMoveRequest: ((request: MoveRequest, mover: NodeId) => void) | null = null
   private workerCount = 0
 
   constructor(options: DelayRunOptions) {
@@ -128,7 +123,7 @@ export class DelayRun {
       backoffMs,
       maxBackoffMs: backoffMs,
       keepFinishedMs: 500,
-      ...(options.createsTimersOnUse ? {} : { jobDelays: true }),
+      ...(options.createsTimersOnUse ? {} : { jobDelays: true as const }),
     }
     await this.command((it) => createQueue(it, queue))
     await this.startWorkers()
@@ -157,12 +152,10 @@ export class DelayRun {
     moverCrash: () => this.loseMover('kill'),
     moverFreeze: () => this.loseMover('freeze'),
     workerCrash: async () => {
-      const { options, prng } = this.context
+      const { prng } = this.context
       await this.untilMove()
       await this.sleep(prng.below(30))
-      const worker = prng.pick([...this.workers])
-      if (options.movers === 'workers') this.context.checker.excuseLateness(lostMoverMs.delayed, lostMoverMs.ordinary)
-      await this.loseWorker(worker, null)
+      await this.killWorker(prng.pick([...this.workers]))
     },
     clockStep: (sender) => this.stepClock(sender),
     rateLimit: (sender) => this.context.checker.duringOutage(0, () => this.limitRate(sender)),
@@ -190,7 +183,6 @@ export class DelayRun {
   /** No worker runs. Waits for at least `forMs`, and until the brokers have moved the due jobs. */
   private async awaitArrivals(forMs: Millis): Promise<void> {
     const { world, checker, options } = this.context
-    if (options.movers === 'workers') return this.sleep(forMs)
     const valuesOf = (partition: number): string[] => {
       const leader = world.leaderOf(queueName, partition)
       const log = leader < 0 ? Buffer.alloc(0) : world.wholeLog(leader, queueName, partition)
@@ -207,39 +199,28 @@ export class DelayRun {
   }
 
   private async loseMover(kind: 'kill' | 'freeze'): Promise<void> {
-    const { checker, prng, options } = this.context
+    const { prng, options } = this.context
     const mover = await this.untilMove()
     // It returns within its transaction, after the transaction's timeout, or after the end of its session.
     const forMs = prng.pick([1_000, 4_000, 7_500])
     this.tracker.eventLog.record('fault', `the mover stops at ${options.interruptedAt}`)
-    if (typeof mover === 'number') return this.loseNode(mover, kind, forMs)
-    const timeoutMsMax = checker.hadFault ? lostMoverMs.raisedMax : lostMoverMs.ordinary
-    const timeoutMs = Math.min(timeoutMsMax, this.transactionTimeoutsMs.get(mover.name) ?? 0)
-    checker.excuseLateness(Math.max(lostMoverMs.delayed, timeoutMs), timeoutMs)
-    await this.loseWorker(mover, kind === 'freeze' ? forMs : null)
+    await this.loseNode(mover, kind, forMs)
   }
 
-  /** Kills the worker if `frozenMs` is null. Another one starts. */
-  private async loseWorker(worker: AppProcess, frozenMs: Millis | null): Promise<void> {
-    const { checker } = this.context
-    this.tracker.eventLog.record('fault', `${frozenMs === null ? 'kill' : 'freeze'} of ${worker.name}`)
-    checker.hadFault = true
-    if (frozenMs === null) {
-      worker.host.kill()
-      this.workers.delete(worker)
-      return this.startWorkers(1)
-    }
-    worker.host.freeze()
-    await Promise.all([this.startWorkers(1), this.sleep(frozenMs)])
-    checker.excuseLateness(rebalanceMs, 0)
-    worker.host.thaw()
+  /** Another one starts. */
+  private killWorker(worker: AppProcess): Promise<void> {
+    this.tracker.eventLog.record('fault', `kill of ${worker.name}`)
+    this.context.checker.hadFault = true
+    worker.host.kill()
+    this.workers.delete(worker)
+    return this.startWorkers(1)
   }
 
   /** The other nodes, if any, must take over without waiting for its return. */
   private async loseNode(id: NodeId, kind: 'kill' | 'freeze', forMs: Millis): Promise<void> {
     const { checker, options } = this.context
     checker.hadFault = true
-    checker.excuseLateness(lostMoverMs.delayed + (options.nodes === 1 ? forMs : 0))
+    checker.excuseLateness(lostMoverMs + (options.nodes === 1 ? forMs : 0))
     this.faults.begin({ number: 0, kind, target: { kind: 'node', id }, at: 0, forMs, amount: 0 })
     await this.sleep(forMs)
     this.faults.endAll()
@@ -254,7 +235,6 @@ export class DelayRun {
     const step = {
       world,
       queue: queueName,
-      movers: context.options.movers,
       node,
       byMs: prng.pick([1, 1, -1]) * prng.pick(clockStepsMs),
       forMs: prng.between(300, 2_500),
@@ -401,21 +381,14 @@ export class DelayRun {
   }
 
   private watchMoves(handlers: Handlers): Handlers {
-    const { initProducerId, offsetFetch, produce, txnOffsetCommit, endTxn } = handlers
-    if (!initProducerId || !offsetFetch || !produce || !txnOffsetCommit || !endTxn) return handlers
+    const { offsetFetch, produce, txnOffsetCommit, endTxn } = handlers
+    if (!offsetFetch || !produce || !txnOffsetCommit || !endTxn) return handlers
     const report = (request: MoveRequest, clientId: string): void => {
       const mover = this.moverOf(clientId)
-      if (mover === undefined) return
-      const { options, fail } = this.context
-      if (options.movers !== (typeof mover === 'number' ? 'brokers' : 'workers')) fail(new Violation('Q-13', `${clientId} moves jobs`))
-      this.onMoveRequest?.(request, mover)
+      if (mover !== undefined) this.onMoveRequest?.(request, mover)
     }
     return {
       ...handlers,
-      initProducerId: (request, context) => {
-        if (request.transactionalId !== null) this.transactionTimeoutsMs.set(context.clientId, request.transactionTimeoutMs)
-        return initProducerId(request, context)
-      },
       offsetFetch: (request, context) => {
         // A mover reads the committed offsets of each partition that it is assigned.
         if (this.moverOf(context.clientId) !== undefined) this.context.checker.takeoverAt = this.context.clock.wall()
@@ -437,12 +410,12 @@ export class DelayRun {
     }
   }
 
-  private moverOf(clientId: string): Mover | undefined {
-    return this.nodes.ids.find((id) => clientId === `broker-${id}-timers`) ?? [...this.workers].find((it) => it.name === clientId)
+  private moverOf(clientId: string): NodeId | undefined {
+    return this.nodes.ids.find((id) => clientId === `broker-${id}-timers`)
   }
 
   /** Resolves with a mover that waits for a response within a move. */
-  private untilMove(): Promise<Mover> {
+  private untilMove(): Promise<NodeId> {
     return new Promise((resolve) => {
       this.onMoveRequest = (request, mover) => {
         if (request === this.context.options.interruptedAt) resolve(mover)

@@ -22,8 +22,6 @@ export interface DelayRunOptions {
   readonly nodes: number
   readonly workers: number
   readonly partitions: number
-  /** Workers move the jobs if the brokers' movers are switched off. */
-  readonly movers: 'brokers' | 'workers'
   /** Otherwise `queue create` creates the timer topic. */
   readonly createsTimersOnUse: boolean
   /** A mover crashes or freezes when a broker receives this request from it. */
@@ -43,14 +41,13 @@ export function drawOptions(seed: number, overrides: Partial<DelayRunOptions>): 
     workers: prng.between(1, 2),
     partitions: prng.between(1, 2),
     interruptedAt: prng.pick(moveRequests),
-    movers: !steps.includes('failingJobs') && prng.chance(0.15) ? 'workers' : 'brokers',
     createsTimersOnUse: prng.chance(0.7),
     ...overrides,
   }
 }
 
 /** Expiry and retention run every second. The metadata quorum sends few requests. */
-export function propertiesOf({ nodes, movers }: DelayRunOptions): Record<string, string> {
+export function propertiesOf({ nodes }: DelayRunOptions): Record<string, string> {
   const minIsr = String(Math.min(nodes, 2))
   return {
     'default.replication.factor': String(nodes),
@@ -67,6 +64,5 @@ export function propertiesOf({ nodes, movers }: DelayRunOptions): Record<string,
     'broker.heartbeat.interval.ms': '500',
     'metadata.max.idle.interval.ms': '0',
     'odradek.broker.stall.exclusion.max.ms': '5000',
-    'odradek.queue.timers.enable': String(movers === 'brokers'),
   }
 }

@@ -8,7 +8,7 @@ import type { Step } from './options.ts'
 import { runSeed } from './run-seed.ts'
 
 async function reportOf(seed: number, steps: readonly Step[], expected: readonly string[]) {
-  const { report, failure } = await runSeed(seed, { overrides: { steps, nodes: 1, workers: 1, movers: 'brokers' } })
+  const { report, failure } = await runSeed(seed, { overrides: { steps, nodes: 1, workers: 1 } })
   if (failure !== null) assert.fail(describeFailure(failure))
   for (const name of expected) assert.ok(report?.outcomes.has(name), name)
   return report
@@ -26,10 +26,4 @@ test('jobs keep their times beside a wrong clock, under a rate limit, and on a p
 test('a purge removes only the earlier jobs, and a seed determines every byte', async () => {
   const run = () => reportOf(2, ['purge'], ['purged jobs', 'delayed jobs'])
   assert.equal((await run())?.digest, (await run())?.digest)
-})
-
-test('a worker whose move has timed out holds up jobs for at most its raised timeout when it freezes again', async () => {
-  const steps = ['moverFreeze', 'moverFreeze', 'moverFreeze'] as const
-  const { failure } = await runSeed(1, { overrides: { steps, nodes: 1, workers: 1, movers: 'workers', interruptedAt: 'produce' } })
-  if (failure !== null) assert.fail(describeFailure(failure))
 })

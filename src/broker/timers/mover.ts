@@ -2,8 +2,7 @@
 import { assert } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, partitionName, type Timestamp } from '../../base/units.ts'
-import type { AdminClient } from '../../network/client/admin-client.ts'
-import { ClusterView } from '../../network/client/cluster-view.ts'
+import type { ClusterView } from '../../network/client/cluster-view.ts'
 import {
   type jobHeaders,
   moverGroupOf,
@@ -12,15 +11,14 @@ import {
   timerPartitionFor,
   timerTopicOf,
 } from '../../protocol/queues/job-timers.ts'
-import { Consumer } from '../consumer/consumer.ts'
-import type { ConsumerHost, RawHandler } from '../consumer/types.ts'
+import { Consumer } from '../../client/consumer/consumer.ts'
+import type { ConsumerHost, RawHandler } from '../../client/consumer/types.ts'
 import { Wakeup } from '../../base/concurrency/wakeup.ts'
-import type { Reporter } from '../events.ts'
-import { HandlerBudget } from '../handler-budget.ts'
-import { HandlerScope } from '../handler-scope.ts'
-import { choosePartition } from '../records/partitioner.ts'
-import type { ProducerOptions } from '../records/producer.ts'
-import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts'
+import type { Reporter } from '../../client/events.ts'
+import { HandlerBudget } from '../../client/handler-budget.ts'
+import { HandlerScope } from '../../client/handler-scope.ts'
+import { choosePartition } from '../../client/records/partitioner.ts'
+import type { ConsumedRecord, RecordToProduce } from '../../client/records/topic-record.ts'
 import { headersWithOrigin, isOrigin } from '../../protocol/queues/job-origin.ts'
 import { lostOffsetCheck } from './lost-mover-offsets.ts'
 import { isNamed, jobHeader, type JobHeader, readJobHeader } from '../../protocol/queues/job-headers.ts'
@@ -40,11 +38,8 @@ export interface MovedQueue {
 export interface MoverOptions {
   readonly signal: AbortSignal
   readonly onError: (error: OdradekError) => void
-  /** The view of a client that has one. */
-  readonly view?: ClusterView | undefined
-  readonly producerOptions?: ProducerOptions | undefined
-  /** Set in a broker. The age is that of the timer topic by the monotonic clock, or Infinity if it is unknown. */
-  readonly host?: ConsumerHost & { topicAgeMs(): Millis; readonly now: () => Timestamp | null }
+  /** The age is that of the timer topic by the monotonic clock, or Infinity if it is unknown. */
+  readonly host: ConsumerHost & { readonly topicAgeMs: () => Millis; readonly now: () => Timestamp | null }
 }
 
 /** The open transaction of a killed mover holds up ordinary jobs for this long. Slow transactions raise it. */
@@ -147,14 +142,13 @@ function moveHandler(view: ClusterView, { name: queue, offline }: MovedQueue, ga
 }
 
 /** Returns the function that closes the consumer. */
-function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter, options: MoverOptions): () => Promise<void> {
+function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter, host: MoverOptions['host']): () => Promise<void> {
   const { clock } = view.client.ports
-  const { host } = options
-  const gate = new TimerGate(clock, host?.now, queue.retryNow)
+  const gate = new TimerGate(clock, host.now, queue.retryNow)
   const scope = new HandlerScope(new HandlerBudget(clock))
   const unwatch = view.watch(queue.name)
   const consumer = new Consumer(
-    { view, producer: null, producerOptions: { ...options.producerOptions, createsTopics: false, sendsCopies: true }, reporter, scope },
+    { view, producer: null, producerOptions: { createsTopics: false, sendsCopies: true }, reporter, scope },
     {
       group: moverGroupOf(queue.name),
       groupProtocol: 'consumer',
@@ -170,7 +164,7 @@ function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter,
       transactionTimeoutMs: transactionTimeout.firstMs,
       transactionTimeoutMsMax: transactionTimeout.maxMs,
       renewsOffsets: false,
-      onMissingOffset: lostOffsetCheck(view.client, queue.name, gate, reporter, () => host?.topicAgeMs() ?? Infinity),
+      onMissingOffset: lostOffsetCheck(view.client, queue.name, gate, reporter, host.topicAgeMs),
       lastTopic: queue.name,
       host,
       partitionBytesMax,
@@ -185,14 +179,13 @@ function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter,
 }
 
 /** Resolves when the signal has aborted and the mover has left its group. Never rejects. */
-export async function runMover(client: AdminClient, queue: MovedQueue, options: MoverOptions): Promise<void> {
-  const { signal, onError, view = new ClusterView(client) } = options
-  const wakeup = new Wakeup(client.ports.clock)
+export async function runMover(view: ClusterView, queue: MovedQueue, { signal, onError, host }: MoverOptions): Promise<void> {
+  const wakeup = new Wakeup(view.client.ports.clock)
   let isForbidden = false
   let hasWarned = false
   const isOver = (): boolean => signal.aborted || isForbidden
   const onForbidden = (cause: OdradekError): void => {
-    const text = `This process may not move the delayed jobs of queue ${queue.name}, and tries again every minute. ${cause.message}`
+    const text = `This broker may not move the delayed jobs of queue ${queue.name}, and tries again every minute. ${cause.message}`
     if (!hasWarned) onError(new OdradekError('TIMERS_FORBIDDEN', text, { cause }))
     isForbidden = hasWarned = true
     wakeup.notify()
@@ -216,7 +209,7 @@ export async function runMover(client: AdminClient, queue: MovedQueue, options: 
   signal.addEventListener('abort', () => wakeup.notify(), { once: true })
   while (!signal.aborted) {
     isForbidden = false
-    const close = startConsumer(view, queue, reporter, options)
+    const close = startConsumer(view, queue, reporter, host)
     await wakeup.until(isOver)
     await close()
     await wakeup.until(() => signal.aborted, forbiddenPauseMs)

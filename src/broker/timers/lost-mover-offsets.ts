@@ -6,8 +6,8 @@ import { check, onlyResult } from '../../network/client/admin-error.ts'
 import { listOffsets } from '../../network/client/offsets.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { moverGroupOf, timerDelayMs } from '../../protocol/queues/job-timers.ts'
-import type { ReleaseGate } from '../consumer/release-gate.ts'
-import type { Reporter } from '../events.ts'
+import type { ReleaseGate } from '../../client/consumer/release-gate.ts'
+import type { Reporter } from '../../client/events.ts'
 
 /** A new queue has no offsets either. An offset is assumed to last at least this long; the brokers' default is seven days. */
 const offsetsRetentionMsMin: Millis = 3_600_000

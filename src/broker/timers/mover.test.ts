@@ -2,51 +2,50 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createAcls } from '../../admin/acls.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
-import type { OdradekError } from '../../base/odradek-error.ts'
-import { authorizerProperties, startCluster } from '../fixture.test.ts'
-import { SendError } from '../records/send-error.ts'
-import type { IncomingRecord } from '../types.ts'
-import { runMover } from './mover.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import { startCluster } from '../../client/fixture.test.ts'
+import { SendError } from '../../client/records/send-error.ts'
+import type { IncomingRecord } from '../../client/types.ts'
+import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
+import { pausedKey } from '../../protocol/queues/job-timers.ts'
 
+/** The mover waits for `startMover`. `codes` has the errors of the mover and the client. */
 async function start() {
   const cluster = await startCluster({
-    properties: { ...authorizerProperties, 'odradek.queue.timers.enable': 'false', 'num.partitions': '3' },
+    properties: { 'num.partitions': '3' },
+    onLine: ({ event, message }) => {
+      if (event === 'queue-mover-failed') codes.push(/reports (\w+)/.exec(message)?.[1] ?? message)
+    },
   })
-  const { world, admin, run } = cluster
+  const { world, admin, run, configure } = cluster
   const { client, codes } = await cluster.open()
-  const onError = (it: OdradekError): void => void codes.push(it.code)
   await run(createQueue(admin, { name: 'jobs' }))
+  const stopMover = () => configure('group', 'jobs:timers', { [pausedKey]: 'true' })
+  const startMover = () => configure('group', 'jobs:timers', { [pausedKey]: 'false' })
+  await stopMover()
   const arrived: (IncomingRecord & { readonly at: number })[] = []
   await run(client.consume({ topics: ['jobs', 'dlq.jobs'] }, (it) => arrived.push({ ...it, at: world.clock.wall() })).ready)
-  const startMover = (): (() => Promise<void>) => {
-    const abort = new AbortController()
-    const running = runMover(world.admin(), { name: 'jobs', deadLetterTopic: 'dlq.jobs' }, { signal: abort.signal, onError })
-    return () => {
-      abort.abort()
-      return run(running)
-    }
-  }
   const wait = (ms: number) => world.run(admin.sleep(ms), 2 * ms)
   const values = (): string[] => arrived.map((it) => String(it.value))
-  return { ...cluster, client, codes, arrived, startMover, wait, values }
+  return { ...cluster, client, codes, arrived, startMover, stopMover, wait, values }
 }
 
 test('each job arrives once, never early and within a second, also across a change of movers', async () => {
-  const { world, client, run, codes, arrived, startMover, wait, values } = await start()
-  const stop = startMover()
+  const { world, client, run, codes, arrived, startMover, stopMover, wait, values } = await start()
+  await startMover()
   await run(client.send('jobs', { value: 'next year', delay: '366d' }))
   await wait(2_000)
   const sentAt = Math.floor(world.clock.wall())
   const delays = Array.from({ length: 40 }, (_, at) => (39 - at) * 517)
   const jobs = delays.map((ms) => ({ value: String(ms), ...(ms % 2 === 0 ? { delay: ms } : { at: new Date(sentAt + ms) }) }))
   await run(client.send('jobs', jobs))
-  startMover()
-  await wait(25_000)
-  await stop()
-  await wait(3_000)
+  await wait(5_000)
+  await stopMover()
+  await wait(100)
+  await startMover()
+  await wait(20_000)
   assert.deepEqual(values().sort(), delays.map(String).sort())
   for (const { value, at } of arrived) {
     const lateMs = at - sentAt - Number(String(value))
@@ -64,7 +63,7 @@ test('under a new mover, a record from the future holds up later jobs for one de
   world.node(1).clock.wallShiftMs = 0
   await run(client.send('jobs', { value: 'behind it', delay: 9_000 }))
   await wait(9_000)
-  startMover()
+  await startMover()
   await wait(9_000)
   assert.deepEqual(values(), ['behind it'])
   await wait(9_000)
@@ -83,7 +82,7 @@ test('a job waits for a mover, and keeps its bytes and its partition', async () 
   )
   await wait(3_000)
   assert.deepEqual(values(), ['now'])
-  startMover()
+  await startMover()
   await wait(3_000)
   assert.deepEqual(values(), ['now', 'later'])
   const { '__job.origin': origin, '__job.due': due, ...headers } = arrived[1]?.headers ?? {}
@@ -94,7 +93,7 @@ test('a job waits for a mover, and keeps its bytes and its partition', async () 
 
 test('transactions, handlers and other producers can delay jobs', async () => {
   const { client, admin, run, startMover, wait, values } = await start()
-  startMover()
+  await startMover()
   await run(createTopic(admin, { name: 'orders' }))
   await run(client.send('orders', { value: 'order' }))
   client.consume({ group: 'g', topics: ['orders'], exactlyOnce: true }, (_, { send }) =>
@@ -133,45 +132,44 @@ test('a call with an invalid time, or for a topic that is no queue, stores nothi
 test('a job that the queue refuses becomes a dead letter, without its neighbours', async () => {
   const { admin, client, run, configure, codes, arrived, startMover, wait } = await start()
   await run(createQueue(admin, { name: 'jobs', jobDelays: true }))
-  // Without a limit of its own, the timer topic follows the queue, and refuses the job at once.
-  await configure('topic', 'jobs.timers', { 'max.message.bytes': '5000' })
-  await configure('topic', 'jobs', { 'max.message.bytes': '500' })
-  const large = Array.from({ length: 50 }, () => admin.randomUuid()).join()
-  const jobs = ['a', large, 'c'].map((value, key) => ({ key: String(key), value, delay: 100 }))
-  const error = await run(client.send('jobs', [...jobs, { value: large }]).catch((it: unknown) => it))
+  // A compacted topic refuses a record without a key.
+  await configure('topic', 'jobs', { 'cleanup.policy': 'compact' })
+  const jobs = ['a', null, 'c'].map((key) => ({ key, value: 'job', delay: 100 }))
+  const error = await run(client.send('jobs', [...jobs, { value: 'job' }]).catch((it: unknown) => it))
   assert.ok(error instanceof SendError)
   assert.deepEqual(
     error.results?.map((it) => it instanceof SendError),
     [false, false, false, true],
   )
   assert.match(error.message, /3 of 4 records were stored/)
-  startMover()
+  await startMover()
   await wait(6_000)
-  assert.deepEqual(arrived.map((it) => `${String(it.key)} ${it.topic}`).sort(), ['0 jobs', '1 dlq.jobs', '2 jobs'])
+  assert.deepEqual(arrived.map((it) => `${String(it.key)} ${it.topic}`).sort(), ['a jobs', 'c jobs', 'null dlq.jobs'])
   assert.deepEqual(codes, ['JOB_DEAD'])
 })
 
-test('a mover without a right warns once, and moves the job when it has the right', async () => {
-  const { admin, client, run, codes, arrived, startMover, wait } = await start()
-  const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', resourceType: 'TOPIC', patternType: 'LITERAL' } as const
+test('a mover without a right warns once, and moves the job when it has the right', async (t) => {
+  const { client, run, codes, arrived, startMover, wait } = await start()
+  const refuse = () => Promise.reject(new OdradekError('GROUP_AUTHORIZATION_FAILED', 'refused'))
+  const refusal = t.mock.method(TransactionalProducer.prototype, 'sendOffsets', refuse)
   await run(client.send('jobs', { value: 'a', delay: 100 }))
-  await run(createAcls(admin, [{ ...entry, operation: 'READ', resourceName: 'jobs' }]))
-  startMover()
+  await startMover()
   await wait(70_000)
   assert.equal(arrived.length, 0)
-  await run(createAcls(admin, [{ ...entry, operation: 'WRITE', resourceName: 'jobs' }]))
+  refusal.mock.restore()
   await wait(60_000)
   assert.deepEqual([arrived.map((it) => it.topic), codes], [['jobs'], ['TIMERS_FORBIDDEN']])
 })
 
-test('a refusal that is not about the job creates no dead letter', async () => {
-  const { client, run, configure, codes, arrived, startMover, wait, until } = await start()
-  await configure('topic', 'jobs', { 'message.timestamp.before.max.ms': '0' })
+test('a refusal that is not about the job creates no dead letter', async (t) => {
+  const { client, run, codes, arrived, startMover, wait, until } = await start()
+  const refuse = () => Promise.reject(new OdradekError('POLICY_VIOLATION', 'refused'))
+  const refusal = t.mock.method(TransactionalProducer.prototype, 'sendOffsets', refuse)
   await run(client.send('jobs', { value: 'a', delay: 100 }))
-  startMover()
+  await startMover()
   await wait(6_000)
-  assert.deepEqual([arrived, codes[0]], [[], 'INVALID_TIMESTAMP'])
-  await configure('topic', 'jobs', { 'message.timestamp.before.max.ms': '60000' })
+  assert.deepEqual([arrived, codes[0]], [[], 'POLICY_VIOLATION'])
+  refusal.mock.restore()
   await until(() => arrived.length > 0)
   assert.equal(arrived[0]?.topic, 'jobs')
 })

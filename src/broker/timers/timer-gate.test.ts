@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { dueTimeOf, TimerGate } from './timer-gate.ts'
+import { dueTimeOf } from '../../protocol/queues/job-times.ts'
+import { TimerGate } from './timer-gate.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
 
-test("a mover uses the coordinator's time for three seconds, and then has no time until the next heartbeat", async () => {
+test("a mover has the cluster's time for three seconds after a heartbeat", async () => {
   const clock = new ManualClock()
-  const gate = new TimerGate(clock)
+  const startedAt = clock.mono()
+  const gate = new TimerGate(clock, () => 50_000 + clock.mono() - startedAt)
   assert.equal(gate.now(), null)
   gate.onBrokerTime(50_000)
   await clock.advance(3_000)
@@ -14,7 +16,9 @@ test("a mover uses the coordinator's time for three seconds, and then has no tim
   await clock.advance(1)
   assert.equal(gate.now(), null)
   gate.onBrokerTime(52_000)
-  assert.equal(gate.now(), 52_000)
+  assert.equal(gate.now(), 53_001)
+  gate.onBrokerTime(null)
+  assert.equal(gate.now(), null)
 })
 
 test('with a delay and a due time, the later one counts', () => {
@@ -24,7 +28,8 @@ test('with a delay and a due time, the later one counts', () => {
 
 test('records from the future age together from their first sight, until the leader changes', async () => {
   const clock = new ManualClock()
-  const gate = new TimerGate(clock)
+  const startedAt = clock.mono()
+  const gate = new TimerGate(clock, () => clock.mono() - startedAt)
   const at = { topic: 'jobs.timers', topicId: 'id', partition: 3 }
   const releases = () => [0, 1, 2].map((offset) => gate.releaseAt({ ...at, offset, timestamp: 9e6, headers: [jobHeader('delay', 9_000)] }))
   gate.onBrokerTime(0)

@@ -1,48 +1,40 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Epoch, Millis, Offset, Timestamp } from '../../base/units.ts'
-import { failedAtOf, readJobHeader } from '../../protocol/queues/job-headers.ts'
+import { failedAtOf } from '../../protocol/queues/job-headers.ts'
 import { timerDelayMs } from '../../protocol/queues/job-timers.ts'
+import { dueTimeOf } from '../../protocol/queues/job-times.ts'
 import { ageResolutionMs, TimerAges } from '../../protocol/queues/timer-ages.ts'
-import type { ReleaseGate } from '../consumer/release-gate.ts'
-import type { AssignedPartition } from '../consumer/types.ts'
-import type { ConsumedRecord } from '../records/topic-record.ts'
+import type { ReleaseGate } from '../../client/consumer/release-gate.ts'
+import type { AssignedPartition } from '../../client/consumer/types.ts'
+import type { ConsumedRecord } from '../../client/records/topic-record.ts'
 import { type RetryNow, retryNowWindowMs } from '../../protocol/queues/retry-now.ts'
 
 type TimerRecord = Pick<ConsumedRecord, 'partition' | 'offset' | 'timestamp' | 'headers'>
 
-const brokerTimeAgeMsMax: Millis = 3_000
+const heartbeatAgeMsMax: Millis = 3_000
 /** An append time counts unless it is this far after the record was first seen. The share of the age allows for the clocks' rates. */
 const tolerance = { ms: 1_000, share: 1 / 32 }
 
-/** With a delay and a due time, the later one counts. A record without either is due at once. */
-export function dueTimeOf({ headers }: TimerRecord, appendedAt: Timestamp): Timestamp {
-  const [due, delayMs] = [readJobHeader(headers, 'due'), readJobHeader(headers, 'delay')]
-  // The broker rounds the append time down.
-  return delayMs === null && due !== null ? due : Math.max(due ?? 0, appendedAt + 1 + (delayMs ?? 0))
-}
-
-/** Releases timer records by the coordinator's time. That counts from the receipt of a heartbeat, so it is never ahead. */
+/** Releases timer records by the cluster's time, while the coordinator accepts the mover's heartbeats. */
 export class TimerGate implements ReleaseGate {
   /** The latest result of `now`, by which the records of the current call were released. */
   releasedAt: Timestamp = 0
   private releasedAtMono: Millis = 0
   private readonly clock: Clock
-  private readonly hostTime: (() => Timestamp | null) | undefined
+  private readonly clusterTime: () => Timestamp | null
   private readonly ages: TimerAges[] = []
-  private brokerTime: Timestamp | null = null
-  private receivedAt: Millis = 0
+  private heartbeatAt: Millis = -Infinity
   private readonly retryNow: RetryNow | null
 
-  /** In the coordinator's process, `hostTime` replaces the heartbeat's time, so a correction applies at once. */
-  constructor(clock: Clock, hostTime?: () => Timestamp | null, retryNow: RetryNow | null = null) {
+  constructor(clock: Clock, clusterTime: () => Timestamp | null, retryNow: RetryNow | null = null) {
     this.retryNow = retryNow
     this.clock = clock
-    this.hostTime = hostTime
+    this.clusterTime = clusterTime
   }
 
+  /** The heartbeat's time itself is not used, so that a correction of the clock applies at once. */
   readonly onBrokerTime = (time: Timestamp | null): void => {
-    this.brokerTime = time
-    this.receivedAt = this.clock.mono()
+    this.heartbeatAt = time === null ? -Infinity : this.clock.mono()
   }
 
   onEndOffset({ topicId, partition }: AssignedPartition, offset: Offset, leaderEpoch: Epoch): void {
@@ -55,11 +47,11 @@ export class TimerGate implements ReleaseGate {
   }
 
   now(): Timestamp | null {
-    const ageMs = this.clock.mono() - this.receivedAt
-    if (this.brokerTime === null || ageMs > brokerTimeAgeMsMax) return null
-    const time = this.hostTime === undefined ? this.brokerTime + ageMs : this.hostTime()
+    const mono = this.clock.mono()
+    if (mono - this.heartbeatAt > heartbeatAgeMsMax) return null
+    const time = this.clusterTime()
     if (time === null) return null
-    this.releasedAtMono = this.receivedAt + ageMs
+    this.releasedAtMono = mono
     return (this.releasedAt = Math.floor(time))
   }
 
