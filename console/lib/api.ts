@@ -1,4 +1,4 @@
-import { brokerHeader, logoutPath, retryHeader, tryOtherBroker } from '../../src/admin/http/access/session-view.ts'
+import { retryHeader, tryOtherBroker } from '../../src/admin/http/access/session-view.ts'
 import { PATH_PREFIX } from './path-prefix.ts'
 import { Store } from './store.ts'
 
@@ -72,13 +72,9 @@ const BROKER_ATTEMPTS_MAX = 20
 /** The pauses add up to 10 s. The first ones are short, because a load balancer usually needs only a few attempts. */
 const pauseMsAfter = (attempt: number): number => 4 * attempt ** 2
 
-/** Whether the broker could not use the login, and has changed nothing. A response that is not JSON comes from a proxy. */
-async function needsOtherBroker(response: Response, path: string): Promise<boolean> {
-  const { status, headers } = response
-  if (headers.get('content-type')?.includes('json') !== true) return false
-  // A broker of an older release knows neither the cluster's logins nor authorization codes.
-  if (!headers.has(brokerHeader)) return status === 401 || (['/session', logoutPath].includes(path) && status < 500 && status !== 429)
-  return status === 409 && (await errorOf(response.clone())).code === tryOtherBroker
+/** Whether the broker could not use the login, and has changed nothing. */
+async function needsOtherBroker(response: Response): Promise<boolean> {
+  return response.status === 409 && (await errorOf(response.clone())).code === tryOtherBroker
 }
 
 function send(method: Method, path: string, { query, body, signal }: RequestOptions, headers: Record<string, string> = {}) {
@@ -96,10 +92,10 @@ function send(method: Method, path: string, { query, body, signal }: RequestOpti
 async function sendToUsableBroker(method: Method, path: string, options: RequestOptions): Promise<Response> {
   for (let attempt = 1; attempt < BROKER_ATTEMPTS_MAX; attempt += 1) {
     const response = await send(method, path, options, { [retryHeader]: '1' })
-    if (!(await needsOtherBroker(response, path))) return response
+    if (!(await needsOtherBroker(response))) return response
     await sleep(pauseMsAfter(attempt))
   }
-  return path === logoutPath ? send('DELETE', '/session', options) : send(method, path, options)
+  return send(method, path, options)
 }
 
 /** Every request to the API goes through this function. */

@@ -8,8 +8,8 @@ import type { Right, Rights } from './rights.ts'
 import { useReadOnly } from './session.ts'
 import { Store, useStore } from './store.ts'
 
-/** By URL. A broker of an older release omits most fields. */
-const watched = new Map<string, { users: number; stop: () => void; permissions?: Partial<Permissions> | undefined }>()
+/** By URL. */
+const watched = new Map<string, { users: number; stop: () => void; permissions?: Permissions | undefined }>()
 const changes = new Store(0)
 
 const queryOf = (right: Right): Query => ('name' in right ? { [right.on]: right.name } : {})
@@ -35,7 +35,7 @@ function watch(right: Right): () => void {
 }
 
 function refusalOf(right: Right): string | undefined {
-  const permissions = watched.get(urlOf(right))?.permissions ?? {}
+  const permissions: Partial<Permissions> = watched.get(urlOf(right))?.permissions ?? {}
   if (right.on === 'security')
     return permissions.needsLoginForSecurity ? 'The cluster has a TLS or SASL listener, so this change needs a login.' : undefined
   const { on, operation } = right

@@ -1,4 +1,4 @@
-/** A link to the API cannot download a file, because it would not carry the ticket. */
+/** Offers data that the page has loaded as a download. */
 export function saveFile(name: string, parts: BlobPart[]): void {
   const href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }))
   Object.assign(document.createElement('a'), { href, download: name }).click()

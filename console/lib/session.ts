@@ -105,7 +105,6 @@ export async function logOut(): Promise<void> {
   if (isProviders) needsLoginPrompt.write(true)
   const view = await api<SessionView>('POST', logoutPath)
   signOnProblem.set(undefined)
-  // A broker of an older release reports no result: it has only cleared the cookie.
   lastLogout.set({ isPending: view.logout !== 'ended', provider: isProviders ? signOn : undefined })
   accept(view)
   otherTabs.postMessage(null)

@@ -1,7 +1,7 @@
 import { Hono } from 'hono'
 import { routePath } from 'hono/route'
 import { ConsoleAccess } from './access/console-access.ts'
-import { brokerHeader, signOnHeader, tryOtherBroker } from './access/session-view.ts'
+import { brokerHeader, tryOtherBroker } from './access/session-view.ts'
 import type { ConsoleEnv, ConsoleNode } from './api/context.ts'
 import { servedRoutes } from './api/dev.ts'
 import { ApiError, apiErrorOf } from './api/errors.ts'
@@ -40,8 +40,6 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
   const access = new ConsoleAccess({ ports, config, broker: () => node.broker, siblingOrigins: () => node.supervisor?.origins ?? [] })
   app.use(async (http, next) => {
     await next()
-    const marker = http.req.raw.headers.has(signOnHeader) ? access.signOnMarker : null
-    if (marker !== null) http.res.headers.set(signOnHeader, marker)
     if (http.req.path.startsWith('/api/')) http.res.headers.set(brokerHeader, String(config.nodeId))
     const isPage = !http.req.path.startsWith('/api/') && !isFilePath(http.req.path)
     for (const [name, value] of Object.entries(await access.headers(isPage))) http.res.headers.set(name, value)

@@ -98,14 +98,6 @@ describe('permissions and limits of a page', { skip: withoutChromium }, () => {
     await isRefused(page, 'Empty', 'DELETE on topic orders')
   })
 
-  test("an older broker's permissions disable nothing", async (t) => {
-    const page = await openAs(t, 'viewer', '/topics')
-    await isRefused(page, 'Create topic', 'CREATE on a topic')
-    await page.route('**/permissions*', (route) => route.fulfill({ json: { describeCluster: true, describeClusterConfigs: true } }))
-    await post('/topics', { name: 'changes-the-metadata' })
-    await isOffered(page, 'Create topic')
-  })
-
   test('a page waits for Retry-After before it loads a resource again', async (t) => {
     const page = await openAs(t, 'viewer', '/topics')
     await page.getByRole('link', { name: data.topic }).waitFor()

@@ -404,16 +404,13 @@ describe('single sign-on', { skip: withoutChromium }, () => {
     await see(page, 'invalid_redirect_uri')
   })
 
-  test('a login and a logout pass brokers that lack sign-on or run an older release', async (t) => {
+  test('a login passes a broker that lacks sign-on', async (t) => {
     const page = await browser.open(t, `${url}topics`)
     await button(page, 'Log in').waitFor()
-    const older = { 'POST /session': [400], 'GET /session': [200], 'GET /topics': [401, 401], 'POST /logout': [404] }
     const routed = { 'POST /session': [withoutSignOn] }
-    intercept = ({ method, url: path }, outgoing) => {
+    intercept = ({ method, url: path }) => {
       const route = `${method} ${path.replace(`${prefix}/api/v1`, '').split('?')[0]}`
-      const status = older[route]?.shift()
-      if (status !== undefined) outgoing.writeHead(status, jsonType).end('{"access":"login-required"}')
-      return status === undefined && routed[route]?.shift()
+      return routed[route]?.shift()
     }
     await signOn(page)
     await seeTopic(page)
@@ -422,7 +419,7 @@ describe('single sign-on', { skip: withoutChromium }, () => {
     await button(page, 'Log out').click()
     // The page leaves only after a confirmed logout.
     await button(page, 'End session').waitFor()
-    assert.deepEqual([...Object.values(older), ...Object.values(routed)].flat(), [])
+    assert.deepEqual(Object.values(routed).flat(), [])
     assert.deepEqual(provider.seen.prompts, [null])
   })
 

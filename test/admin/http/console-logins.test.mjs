@@ -63,20 +63,6 @@ for (const quorum of /** @type {const} */ (['kraft', 'zookeeper'])) {
       assert.equal((await copy.send(3, 'GET', '/topics', null, basic('alice'))).status, 200)
     })
 
-    test("a program that follows 0.7.0's flow with a ticket works on every broker", async () => {
-      const program = browserOf(cluster)
-      const sending = (value) => ({ 'X-Odradek-Ticket': value })
-      const { ticket } = (await program.send(1, 'POST', '/session', { username: 'admin', password: 'admin-secret' }, sending('none'))).body
-      assert.deepEqual(ticket, { value: 'cookie', renewAfterMs: 60_000 })
-      for (const id of ids) {
-        assert.equal((await program.send(id, 'GET', '/topics', null, sending(ticket.value))).status, 200)
-        assert.deepEqual((await program.send(id, 'GET', '/session', null, sending(ticket.value))).body.ticket, ticket)
-      }
-      assert.equal((await program.ok(1, 'GET', '/session')).ticket, undefined)
-      assert.equal((await browserOf(cluster).send(2, 'GET', '/topics', null, sending(ticket.value))).status, 401)
-      assert.equal((await program.send(3, 'DELETE', '/session', null, sending(ticket.value))).body.ticket, null)
-    })
-
     test('a further login replaces the previous one, but a failed one does not', async () => {
       const browser = await loggedIn('bob')
       const previous = browser.copy()

@@ -20,7 +20,7 @@ const denied = 'TOPIC_AUTHORIZATION_FAILED'
 const logged = []
 let provider, node, cli, clientPort, httpUrl
 
-const bearer = (token) => ({ authorization: `Bearer ${token}`, 'x-odradek-sign-on': '1', referer: httpUrl })
+const bearer = (token) => ({ authorization: `Bearer ${token}` })
 async function get(path, headers) {
   const response = await fetch(`${httpUrl}/api/v1${path}`, { headers })
   return { status: response.status, ...(await response.json()) }
@@ -168,10 +168,7 @@ test('many users behind one proxy sign in at once, beside refused tokens and a p
   )
 })
 
-test('a refusal names its cause, also beside a valid cookie, and no token reaches the log', async () => {
-  const body = JSON.stringify({ username: 'admin', password: 'secret' })
-  const login = await fetch(`${httpUrl}/api/v1/session`, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
-  const [cookie] = login.headers.get('set-cookie').split(';')
+test('a refusal names its cause, and no token reaches the log', async () => {
   const token = (claims, options) => provider.token({ ...member, ...claims }, options)
   const cases = [
     ['an-opaque-secret', /opaque/],
@@ -184,7 +181,7 @@ test('a refusal names its cause, also beside a valid cookie, and no token reache
     [`${segment({ alg: 'none' })}.${token().split('.')[1]}.`, /unsigned/],
   ]
   for (const [bad, cause] of cases) {
-    const { status, message } = await get('/session', { ...bearer(bad), cookie })
+    const { status, message } = await get('/session', bearer(bad))
     assert.equal(status, 401)
     assert.match(message, cause)
   }

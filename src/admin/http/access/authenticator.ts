@@ -6,7 +6,7 @@ import type { KafkaLogin, KafkaLoginDeps } from './kafka-login.ts'
 import { LocalLogins } from './local-logins.ts'
 import type { Lookup } from './login.ts'
 import { cookieOf } from './login-cookie.ts'
-import { type Credentials, retryHeader, signOnHeader, tryOtherBroker } from './session-view.ts'
+import { type Credentials, retryHeader, tryOtherBroker } from './session-view.ts'
 import { endReasons, StoredLogins } from './stored-logins.ts'
 
 /** Lets a client that repeats requests go to another broker. Call it before the request has any effect. */
@@ -31,11 +31,8 @@ export class Authenticator {
   }
 
   async find(request: Request, address: string): Promise<Lookup> {
-    const ignoresCookie = request.headers.has(signOnHeader)
-    if (ignoresCookie && !this.kafka.methods.includes('token'))
-      throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `Broker ${this.deps.config.nodeId} is not configured for single sign-on.`)
     // The cookie comes first, because a proxy with its own login adds an Authorization header to every request.
-    const ofCookie: Lookup = ignoresCookie ? { kind: 'none', reason: null } : await this.findByCookie(request)
+    const ofCookie = await this.findByCookie(request)
     const credentials = ofCookie.kind === 'valid' ? null : credentialsInHeader(request)
     if (credentials === null) return ofCookie
     return { kind: 'valid', login: await this.local.ofHeader(credentials, address, () => this.check(credentials, address)) }

@@ -7,7 +7,7 @@ import type { ServerConfig } from '../../../config/server-config.ts'
 import { userPrincipal } from '../../../network/security/principal.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { ConsoleAccess } from './console-access.ts'
-import { retryHeader, type SessionView, signOnHeader } from './session-view.ts'
+import { retryHeader, type SessionView } from './session-view.ts'
 import { Sessions, sessionsMax, sessionsPerUserMax } from './sessions.ts'
 
 type Strings = Record<string, string>
@@ -71,17 +71,6 @@ test('refuses API calls from other origins, and allows links to pages', () => {
     assert.throws(() => access.screen(request({ origin }), local), { status: 403 }, origin)
   assert.throws(() => access.screen(request({ 'sec-fetch-site': 'same-site' }), local), { status: 403 })
   assert.throws(() => access.screen(request({ 'sec-fetch-site': 'same-site' }, 'GET', '/%61pi/v1/topics'), local), { status: 403 })
-})
-
-test('without OAUTHBEARER, lets a page with single sign-on try another broker', async () => {
-  const { access, view } = setUp('SASL_PLAINTEXT')
-  const headers = { authorization: 'Bearer a.b.c', [signOnHeader]: '1' }
-  const refusal = { status: 503, message: /not configured for single sign-on/ }
-  await assert.rejects(view(local, headers), refusal)
-  await assert.rejects(access.admit(request(headers, 'POST'), local), refusal)
-  assert.equal(access.signOnMarker, 'off')
-  // An open console runs the request, so the page must not repeat it.
-  assert.equal(setUp().access.signOnMarker, null)
 })
 
 test('takes changes only as JSON', () => {

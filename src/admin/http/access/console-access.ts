@@ -74,10 +74,4 @@ export class ConsoleAccess {
     const signOn = isPage && mode.kind === 'login' ? await signOnView(deps.config.console, await mode.kafka.validator()) : undefined
     return securityHeaders([...(deps.siblingOrigins?.() ?? []), ...(signOn === undefined ? [] : signOnOrigins(signOn))])
   }
-
-  /** The value of `signOnHeader` in a response. Null if the console has no login. */
-  get signOnMarker(): 'on' | 'off' | null {
-    if (this.mode.kind !== 'login') return null
-    return this.mode.kafka.methods.includes('token') ? 'on' : 'off'
-  }
 }

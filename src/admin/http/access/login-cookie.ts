@@ -1,4 +1,4 @@
-// The cookie that names a login. Its values fit the pattern with which earlier releases read it.
+// The cookie that names a login.
 import type { NodeId } from '../../../base/units.ts'
 import type { LoginKey } from '../../../broker/logins/login-store.ts'
 import type { ClientSocket } from './request-checks.ts'

@@ -6,7 +6,7 @@ import type { Login, Lookup } from './login.ts'
 import { setCookie } from './login-cookie.ts'
 import { type LoginLifecycleDeps, notStoredCauses } from './login-lifecycle.ts'
 import { addressOf, type ClientSocket, isFromPage } from './request-checks.ts'
-import { type LoginView, type SessionView, signOnHeader, ticketHeader } from './session-view.ts'
+import type { LoginView, SessionView } from './session-view.ts'
 import { signOnView } from './sign-on.ts'
 
 export type SessionAction = 'describe' | 'log-in' | 'log-out'
@@ -15,8 +15,6 @@ type LoginMode = Extract<AccessMode, { kind: 'login' }>
 
 /** The page renews a provider's login after this part of its lifetime, which leaves time for further attempts. */
 const renewalFraction = 1 / 3
-/** A client that renews its ticket thereby uses its login. */
-const ticketRenewalsPerIdleTime = 30
 
 /** Serves the routes whose caller needs no login. Rejects with ApiError. */
 export async function serveSession(
@@ -42,11 +40,8 @@ export async function serveSession(
   const address = addressOf(socket)
   const signOn = await signOnView(deps.config.console, await mode.kafka.validator())
   const loggedOut: SessionView = { access: 'login-required', user: null, signOn, methods: mode.kafka.methods, readOnly, reason: null }
-  const respond = (view: Partial<SessionView>, headers: Record<string, string> = {}): Response => {
-    const ticket =
-      view.login === undefined ? null : { value: 'cookie', renewAfterMs: deps.config.console.sessionIdleMs / ticketRenewalsPerIdleTime }
-    return Response.json({ ...loggedOut, ...view, ...(request.headers.has(ticketHeader) && { ticket }) }, { headers })
-  }
+  const respond = (view: Partial<SessionView>, headers: Record<string, string> = {}): Response =>
+    Response.json({ ...loggedOut, ...view }, { headers })
   if (action === 'describe') {
     const lookup = await findForView(mode, request, address)
     return respond(lookup.kind === 'valid' ? userView(deps, lookup.login) : { reason: lookup.reason })
@@ -57,11 +52,11 @@ export async function serveSession(
   return respond(userView(deps, login), cookie === null ? {} : { 'Set-Cookie': setCookie(request, socket, cookie) })
 }
 
-/** A refused Authorization header that the page has not marked belongs to a proxy. The user then needs the login form. */
+/** A refused Authorization header in a request of the page belongs to a proxy. The user then needs the login form. */
 function findForView({ authenticator }: LoginMode, request: Request, address: string): Promise<Lookup> {
   return authenticator.find(request, address).catch((error: unknown) => {
     const isRefusal = error instanceof ApiError && error.status < 500 && error.status !== 409
-    if (isRefusal && isFromPage(request) && !request.headers.has(signOnHeader)) return { kind: 'none', reason: null }
+    if (isRefusal && isFromPage(request)) return { kind: 'none', reason: null }
     throw error
   })
 }

@@ -7,23 +7,14 @@ export type { CodeGrant }
 export const retryHeader = 'X-Odradek-Retry'
 /** The code of a response with status 409. The broker has not run the request. */
 export const tryOtherBroker = 'TRY_OTHER_BROKER'
-/** The id of the responding broker. Releases up to 0.7.0 omit it, and do not know the cluster's logins. */
+/** The id of the responding broker. Without it, the page of 0.8.0 repeats a request at another broker. */
 export const brokerHeader = 'X-Odradek-Broker'
 
 /**
- * POST logs out, as `DELETE /session` does. Releases up to 0.7.0 lack it, so they cannot clear a cookie without ending its login.
+ * POST logs out, as `DELETE /session` does.
  * It is beside `/session`, because a cookie can be cleared only from the directory that set it, and a proxy may hide the path's prefix.
  */
 export const logoutPath = '/logout'
-
-/**
- * The page of 0.7.0 marks an Authorization header as its own, and not a proxy's. The broker then ignores cookies, and reports a refusal.
- * The response has the header too: `on`, or `off` if the broker accepts no tokens and has not run the request. Older releases omit it.
- */
-export const signOnHeader = 'X-Odradek-Sign-On'
-
-/** Clients of 0.7.0 send it to get a `ticket`, and then send the ticket's value in it. The cookie alone is the login, so the value is ignored. */
-export const ticketHeader = 'X-Odradek-Ticket'
 
 export type LoginMethod = 'password' | 'token'
 
@@ -73,8 +64,6 @@ export interface SessionView {
   /** Why the client is refused, its cookie is not accepted, or its login holds on one broker only. */
   readonly reason: string | null
   readonly login?: LoginView | undefined
-  /** Only for a client that sends `ticketHeader`. The value is a constant. Null without a `login`. */
-  readonly ticket?: { readonly value: string; readonly renewAfterMs: number } | null | undefined
   /** Only after a logout. `pending`: other brokers may still accept the login. */
   readonly logout?: 'ended' | 'pending' | undefined
 }

@@ -7,7 +7,7 @@ import type { SignOnView } from './session-view.ts'
 /** A provider that does not respond delays the login form by at most this time. */
 const discoveryWaitMsMax: Millis = 1_000
 
-/** The settings with which the page starts a login. Only the pages of 0.7.0 use the token endpoint. Undefined without single sign-on. */
+/** The settings with which the page starts a login. Undefined without single sign-on. */
 export async function signOnView(config: ConsoleConfig, validator: JwtValidator | null): Promise<SignOnView | undefined> {
   const { signOn, sessionIdleMs, sessionMaxMs } = config
   const metadata = validator?.metadata ?? null
@@ -22,8 +22,7 @@ export async function signOnView(config: ConsoleConfig, validator: JwtValidator 
   return { ...view, provider: null, problem: `The broker cannot use the identity provider's OpenID configuration: ${cause}.` }
 }
 
-/** The origins to which the page sends requests. The issuer's is usually enough, should the provider return while the page is open. */
-export function signOnOrigins({ issuer, provider }: SignOnView): string[] {
-  const urls = [issuer, provider?.token_endpoint, provider?.revocation_endpoint]
-  return [...new Set(urls.flatMap((it) => (it !== undefined && URL.canParse(it) ? [new URL(it).origin] : [])))]
+/** The page asks the issuer whether the provider is up. */
+export function signOnOrigins({ issuer }: SignOnView): string[] {
+  return URL.canParse(issuer) ? [new URL(issuer).origin] : []
 }

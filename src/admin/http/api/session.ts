@@ -1,7 +1,7 @@
 // Logging in and out. ConsoleAccess serves these routes itself, because their caller has no session.
 import * as v from 'valibot'
 import type { SessionAction } from '../access/session-endpoint.ts'
-import { type LoginBody, logoutPath, type SessionView, ticketHeader } from '../access/session-view.ts'
+import { type LoginBody, logoutPath, type SessionView } from '../access/session-view.ts'
 import { described, type Route } from './route.ts'
 
 const loginBody: v.GenericSchema<LoginBody> = v.union([
@@ -50,10 +50,6 @@ const response = v.object({
   readOnly: v.boolean(),
   reason: v.nullable(v.string()),
   login: described(v.optional(login), "The cookie's login."),
-  ticket: described(
-    v.nullish(v.object({ value: v.string(), renewAfterMs: v.number() })),
-    `A placeholder for clients that send \`${ticketHeader}\`. The cookie alone is the login.`,
-  ),
   logout: described(
     v.optional(v.picklist(['ended', 'pending'])),
     'After a logout. If `pending`, other brokers may still accept the cookie.',
