@@ -110,6 +110,7 @@ export const areas = {
   'src/broker/schema-registry/': schemaRegistry,
   'src/broker/share/': shareGroups,
   'src/broker/tiered-storage/': tieredStorage,
+  'src/broker/timers/': queues,
   'src/broker/transactions/': transactions,
   'src/cli/cluster/': [runbooks],
   'src/cli/deploy/': [productionPage],

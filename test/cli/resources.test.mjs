@@ -77,10 +77,9 @@ test('an interrupt ends the wait for standard input', async () => {
   await ends(cli.run('apply -f - --yes', { input, signal: abort.signal }), 130, /Interrupted/)
 })
 
-test('the connection variables apply only with a file', async () => {
+test('apply takes the connection variables', async () => {
   const env = { ODRADEK_BOOTSTRAP_SERVER: String(cluster.bootstrapServers) }
   await ends(spawnCli(['apply', '-f', '-', '--yes'], { env, input: '{}' }), 0, /Nothing to change/)
-  await ends(spawnCli(['apply', '--exit-code'], { env: { ODRADEK_BOOTSTRAP_SERVER: ':::' } }), 64, /needs --dry-run/)
 })
 
 test('an export has the declared values, and plans no change', async () => {

@@ -63,7 +63,7 @@ test('a preview or an unconfirmed restore changes nothing', async () => {
   await fails(`${restore} --id x`, 64, /--id needs the name of one topic/)
   await fails(`${restore} events --yes -r 2`, 1, /replication factor/i)
   await fails(`${restore} events --yes -c retention.ms=soon`, 1, /retention\.ms/)
-  await fails('restore', 64, /--from/)
+  await fails('tiering restore', 64, /--from/)
   assert.deepEqual(await cli.json('topic list'), [])
 })
 

@@ -102,9 +102,9 @@ test('a line of 0.7.0 is refused, or means the same as in 0.8.0', { skip }, asyn
   const meaningOf = (reached) => reached && { path: reached.path, operands: reached.command.processedArgs, flags: reached.command.opts() }
   const paths = new Set(leavesOf(createProgram('main.js')).map(([path]) => path))
   const lines = leavesOf(createOld('main.js')).flatMap(([path, command]) => {
-    const spellings = command.options.flatMap(spellingsOf)
-    const consents = spellings.filter(([flag]) => /^--(?:allow|accept)-(?:data-)?loss$/.test(flag))
+    const consents = command.options.filter((it) => /^--(?:allow|accept)-(?:data-)?loss$/.test(it.long)).flatMap(spellingsOf)
     if (paths.has(path) && consents.length === 0) return []
+    const spellings = command.options.flatMap(spellingsOf)
     // A consent without names could take the next word as its value.
     const pairs = consents.flatMap((consent) => spellings.map((it) => [...consent, ...it]))
     const modes = path === 'apply' ? [[], ['-f', 'a.yaml']] : [[]]

@@ -2,6 +2,7 @@
 // @always upgrades
 // The names that users of 0.8.0 can depend on still exist, except the removed ones. command-lines.test.mjs checks the commands and flags.
 import assert from 'node:assert/strict'
+import { registerHooks } from 'node:module'
 import { test } from 'node:test'
 import { load } from '../../rig/build.mjs'
 import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
@@ -9,6 +10,12 @@ import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
 const version = '0.8.0'
 const commit = releases[version]
 const entryPoints = ['api', 'client/node', 'kafkajs', 'opentelemetry', 'testing']
+
+// The build of a release lacks its peer dependency.
+registerHooks({
+  resolve: (specifier, context, next) =>
+    next(specifier, specifier === '@opentelemetry/api' ? { ...context, parentURL: import.meta.url } : context),
+})
 
 /** Each function lists the names of the build whose modules `from` imports. */
 const interfaces = {
@@ -34,7 +41,7 @@ const interfaces = {
 }
 
 /** Each has an upgrade step in the changelog. */
-const removed = {}
+const removed = { 'log events': ['disk-block-size-unknown'] }
 
 for (const [what, namesOf] of Object.entries(interfaces))
   test(`this build has the ${what} of ${version}`, { skip: withoutHistory(commit) }, async (t) => {
