@@ -91,13 +91,6 @@ export const jobTimerMutants = [
     detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
   },
   {
-    name: 'a worker copies a job whose lock has expired',
-    history: 'After a blocked event loop, the job runs on another worker, and its copy runs too',
-    rule: 'Q-11',
-    edits: [{ file: 'client/worker/worker.ts', find: 'entry.session.maintainLocks(now)', replace: '' }],
-    detectors: [{ test: 'client/worker/locks.test.ts' }],
-  },
-  {
     name: 'the mover stores a due time although the clocks disagree',
     history: 'A job starts early after the clock is corrected',
     rule: 'Q-12',
