@@ -1,22 +1,30 @@
-// @tier integration, full
+// @tier integration
 // @needs npm-registry
 // @seconds 5
 // odradek/client shares a group evenly with kafkajs 1.16 and @platformatic/kafka, whichever member leads, and on the way back.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Consumer } from '@platformatic/kafka'
+import * as platformatic2 from '@platformatic/kafka'
 import { connect } from 'odradek/client'
 import { startCluster } from 'odradek/testing'
-import { kafkajs1Directory, nodeClientProgram, without } from '../rig/peers.mjs'
+import { kafkajs1Directory, platformatic1Directory } from '../rig/peers.mjs'
 import { until } from '../rig/processes.mjs'
-import { runsAllVariants } from '../rig/variants.mjs'
 
 const kafkajs = createRequire(join(kafkajs1Directory(), 'package.json'))('kafkajs')
+const platformatic1 = createRequire(join(platformatic1Directory(), 'package.json'))('@platformatic/kafka')
 const topics = ['a', 'b', 'c', 'd']
-const isChild = process.argv.includes('--platformatic-2')
+
+const platformaticMember =
+  ({ Consumer }) =>
+  async (bootstrapBrokers, groupId, { onRecord, onError }) => {
+    const consumer = new Consumer({ clientId: 'old', bootstrapBrokers, groupId, heartbeatInterval: 100, maxWaitTime: 100, retryDelay: 100 })
+    // An automatic commit that crosses the member's own rejoin has the old generation, and its refusal ends the stream.
+    const stream = await consumer.consume({ topics, mode: 'committed', fallbackMode: 'earliest', autocommit: false })
+    stream.on('data', onRecord).on('error', onError)
+    return { owned: () => (consumer.assignments ?? []).map((it) => it.topic), stop: () => consumer.close(true) }
+  }
 
 /** Each function starts a member. Its `owned` returns its topics, which have one partition each. */
 const libraries = {
@@ -33,13 +41,8 @@ const libraries = {
     await consumer.run({ eachMessage: async ({ topic, message }) => onRecord({ topic, value: message.value }) })
     return { owned: () => owned, stop: () => consumer.disconnect() }
   },
-  async platformatic(bootstrapBrokers, groupId, { onRecord, onError }) {
-    const consumer = new Consumer({ clientId: 'old', bootstrapBrokers, groupId, heartbeatInterval: 100, maxWaitTime: 100, retryDelay: 100 })
-    // An automatic commit that crosses the member's own rejoin has the old generation, and its refusal ends the stream.
-    const stream = await consumer.consume({ topics, mode: 'committed', fallbackMode: 'earliest', autocommit: false })
-    stream.on('data', onRecord).on('error', onError)
-    return { owned: () => (consumer.assignments ?? []).map((it) => it.topic), stop: () => consumer.close(true) }
-  },
+  'platformatic 1': platformaticMember(platformatic1),
+  'platformatic 2': platformaticMember(platformatic2),
   async odradek(bootstrapServers, group, { onRecord, onError, options }) {
     const client = await connect({ bootstrapServers, onError })
     const consumer = client.consume({ group, topics, ...options }, onRecord)
@@ -84,19 +87,10 @@ async function changeAndReturn(cluster, other, options) {
 test('a mixed group stays even', { concurrency: true }, async (t) => {
   const cluster = await startCluster({ topics: Object.fromEntries(topics.map((it) => [it, { partitions: 1 }])) })
   t.after(() => cluster.stop())
-  const runs = (isChild ? ['platformatic'] : ['kafkajs', 'platformatic']).flatMap((other) =>
+  const runs = ['kafkajs', 'platformatic 1', 'platformatic 2'].flatMap((other) =>
     [{ groupProtocol: 'classic' }, {}].map((it) =>
       t.test(`${other}, ${it.groupProtocol ?? 'default'} protocol`, () => changeAndReturn(cluster, other, it)),
     ),
   )
   await Promise.all(runs)
 })
-
-if (runsAllVariants && !isChild) {
-  test('so does one with version 2 of @platformatic/kafka, which needs a newer Node', { skip: without('nodeClients') }, () => {
-    const [node, ...args] = nodeClientProgram(import.meta.filename, '--platformatic-2')
-    const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
-    const { status, stdout, stderr } = spawnSync(node, args, { env, encoding: 'utf8', timeout: 180_000 })
-    assert.equal(status, 0, stdout + stderr)
-  })
-}

@@ -141,7 +141,7 @@ export const fetchKubernetes = () =>
 const nodeClientsSource = join(root, 'test', 'rig', 'node-clients')
 const nodeClientsHash = createHash('sha1').update(readFileSync(join(nodeClientsSource, 'package-lock.json')))
 
-/** Its node_modules has @confluentinc/kafka-javascript and the current @platformatic/kafka. */
+/** Its node_modules has @confluentinc/kafka-javascript. */
 export const nodeClientsDirectory = join(cache, `node-clients-${nodeClientsHash.digest('hex').slice(0, 16)}`)
 
 export const nodeClientsComplete = () => existsSync(join(nodeClientsDirectory, '.complete'))
@@ -252,6 +252,9 @@ export const toolchainsDirectory = () => installedOnce('toolchains', join(root, 
 
 /** A directory whose node_modules has kafkajs 1.16. The first call installs it. */
 export const kafkajs1Directory = () => installedOnce('kafkajs-1', join(root, 'test', 'rig', 'kafkajs-1'))
+
+/** A directory whose node_modules has @platformatic/kafka 1.35. The first call installs it. */
+export const platformatic1Directory = () => installedOnce('platformatic-1', join(root, 'test', 'rig', 'platformatic-1'))
 
 /** A directory whose node_modules has Next.js. Only the full tier needs it, so the first call installs it. */
 export const nextDirectory = () => installedOnce('next', join(root, 'test', 'rig', 'next'))
@@ -549,7 +552,7 @@ const missing = {
   },
   nodeClients() {
     if (nodeClientsComplete()) return undefined
-    return `needs @confluentinc/kafka-javascript and @platformatic/kafka 2; ${FETCH} (requires micromamba, make and g++)`
+    return `needs @confluentinc/kafka-javascript; ${FETCH} (requires micromamba, make and g++)`
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined

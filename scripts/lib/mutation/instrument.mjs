@@ -1,4 +1,4 @@
-// Turns a source file into one that contains all its mutants, each behind a switch. Version 10 of the instrumenter needs Node 22.
+// Turns a source file into one that contains all its mutants, each behind a switch.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'

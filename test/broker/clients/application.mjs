@@ -34,7 +34,7 @@ export const clients = {
   },
   kafkajs: { title: 'kafkajs', dropsRecords: true, needs: [], program: () => [process.execPath, script('kafkajs')] },
   'kafkajs-safe': { title: 'kafkajs with `safeProducer`', needs: [], program: () => [process.execPath, script('kafkajs'), '--safe'] },
-  platformatic: { title: '@platformatic/kafka', needs: ['nodeClients'], program: () => nodeClientProgram(script('platformatic')) },
+  platformatic: { title: '@platformatic/kafka', needs: [], program: () => [process.execPath, script('platformatic')] },
   java: { title: 'Java', needs: ['java'], program: () => javaProgram('odradek.peer.FailoverApplication') },
   streams: {
     title: 'Kafka Streams',

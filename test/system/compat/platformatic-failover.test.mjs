@@ -1,14 +1,17 @@
 // @tier integration
-// @needs little-cpu
+// @needs little-cpu, npm-registry
 // A stream of @platformatic/kafka with its default retries continues when one broker's partitions go to two other brokers.
-// platformatic-2-failover.test.mjs runs this file with version 2.
 import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
 import { test } from 'node:test'
-import { Consumer, Producer } from '@platformatic/kafka'
+import * as version2 from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster } from 'odradek/testing'
+import { platformatic1Directory } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 
+const version1 = createRequire(join(platformatic1Directory(), 'package.json'))('@platformatic/kafka')
 const topic = 'orders'
 const replicaAssignment = [
   [1, 2, 3],
@@ -17,7 +20,7 @@ const replicaAssignment = [
   [3, 1, 2],
 ].map((replicas, partition) => ({ partition, replicas }))
 
-test('a stream continues through a reassignment and a kill', async (t) => {
+async function reassignAndKill(t, { Consumer, Producer }) {
   const cluster = await startCluster({ brokers: 3 })
   const options = { clientId: 'orders', bootstrapBrokers: cluster.bootstrapServers }
   const admin = new kafkajs.Kafka({ brokers: cluster.bootstrapServers, logLevel: kafkajs.logLevel.NOTHING }).admin()
@@ -51,4 +54,8 @@ test('a stream continues through a reassignment and a kill', async (t) => {
   await produceAndConsume('after the reassignment')
   await cluster.broker(1).kill()
   await produceAndConsume('after the kill')
-})
+}
+
+test('a stream of version 1 continues through a reassignment and a kill', (t) => reassignAndKill(t, version1))
+
+test('a stream of version 2 continues through a reassignment and a kill', (t) => reassignAndKill(t, version2))

@@ -35,7 +35,7 @@ function projectFor(blocks) {
   const packages = [
     ['kafkajs', root],
     ['@confluentinc/kafka-javascript', nodeClientsDirectory],
-    ['@platformatic/kafka', nodeClientsDirectory],
+    ['@platformatic/kafka', root],
     ...databasesOf(blocks).flatMap((name) => databases[name].packages.map((it) => [it, guidePackagesDirectory()])),
   ]
   return createProject(Object.fromEntries(packages.map(([name, directory]) => [name, join(directory, 'node_modules', name)])))

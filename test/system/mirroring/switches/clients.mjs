@@ -56,9 +56,9 @@ export const clients = {
   kafkajs: { title: 'kafkajs 2.2', needs: [], roles: common, program: () => [process.execPath, script('kafkajs')] },
   platformatic: {
     title: '@platformatic/kafka 2.15',
-    needs: ['nodeClients'],
+    needs: [],
     roles: [...common, 'kip848'],
-    program: () => nodeClientProgram(script('platformatic')),
+    program: () => [process.execPath, script('platformatic')],
   },
   'franz-go': {
     title: 'franz-go 1.22',
