@@ -230,12 +230,7 @@ export function installNodeSerializers() {
 /** Installs locked packages once, and returns the parent of their node_modules. @param {string} name @param {string} source */
 function installedOnce(name, source) {
   const hash = createHash('sha1').update(readFileSync(join(source, 'package-lock.json')))
-  const directory = join(cache, `${name}-${hash.digest('hex').slice(0, 16)}`)
-  if (!existsSync(join(directory, '.complete'))) {
-    installPackages(source, directory)
-    writeFileSync(join(directory, '.complete'), '')
-  }
-  return directory
+  return maybeBuild(join(cache, `${name}-${hash.digest('hex').slice(0, 16)}`), (draft) => installPackages(source, draft))
 }
 
 /** A directory whose node_modules has BullMQ. Only a benchmark needs it, so the first call installs it. */
