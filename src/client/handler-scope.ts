@@ -11,22 +11,22 @@ import { isPromise } from './values.ts'
 const slowMs: Millis = 120_000
 const slowCheckMs: Millis = 10_000
 
-export type TrackedScope = Pick<HandlerScope, 'hasRunningCall'>
-
 /** Runs `work` in a copy of a captured async context, so that `enterWith` changes nothing for later work. */
 export type InContext = <T>(work: () => T) => T
 
 /** Passes the number of a handler call on to the code that continues it after an `await` or a `then`. */
 export interface CallTracker {
-  run<T>(call: number, work: () => T): T
-  current(): number | undefined
+  /** Call it in a captured context. The number applies until the work in that context returns. */
+  enter(call: number): void
+  /** The call that may await the running code, or `noCall`. That call may have ended. */
+  current(): number
+  /** The context belongs to no call. */
   captureContext(): InContext
   /** The number of uncaught exceptions that the process has had while it was retained. */
   uncaughtCount(): number
-  onCallEnded(): void
-  /** These register the open consumers and workers. */
-  retain(scope: TrackedScope): void
-  release(scope: TrackedScope): void
+  /** These count the open consumers and workers. */
+  retain(): void
+  release(): void
 }
 
 export interface ScopeOptions {
@@ -36,7 +36,7 @@ export interface ScopeOptions {
   readonly timeoutMs?: Millis | undefined
 }
 
-const noCall = 0
+export const noCall = 0
 let callCount = 0
 /** The open scopes with a tracker. A handler may close any client of the process. */
 const trackedScopes = new Set<HandlerScope>()
@@ -65,7 +65,7 @@ export function outsideHandlers(reporter: Reporter, tracker: CallTracker | undef
   const wrap =
     <T>(report: (value: T) => void) =>
     (value: T): void =>
-      inContext(() => (tracker.current() === undefined ? report(value) : tracker.run(noCall, () => report(value))))
+      inContext(() => report(value))
   return { emit: wrap(reporter.emit), onError: wrap(reporter.onError) }
 }
 
@@ -85,21 +85,18 @@ export class HandlerScope {
     this.budget = budget
     this.options = options
     this.inContext = options.tracker?.captureContext() ?? ((work) => work())
-    options.tracker?.retain(this)
+    options.tracker?.retain()
     if (options.tracker !== undefined) trackedScopes.add(this)
   }
 
   /** Handlers still run, and each of them may be waiting for a `close()`. */
   get hasOnlyClosingCalls(): boolean {
-    return this.hasRunningCall && this.slots.toArray().every((it) => it.call === noCall || closingCalls.has(it.call))
+    const running = this.slots.toArray().filter((it) => it.call !== noCall)
+    return running.length > 0 && running.every((it) => closingCalls.has(it.call))
   }
 
   runs(call: number): boolean {
     return this.slots.some((it) => it.call === call)
-  }
-
-  get hasRunningCall(): boolean {
-    return this.slots.some((it) => it.call !== noCall)
   }
 
   bind<Args extends unknown[], Result>(callback: ((...given: Args) => Result) | undefined): typeof callback {
@@ -119,8 +116,7 @@ export class HandlerScope {
   close(): void {
     this.slots.clear()
     this.timer?.cancel()
-    this.options.tracker?.release(this)
-    trackedScopes.delete(this)
+    if (trackedScopes.delete(this)) this.options.tracker?.release()
   }
 
   private readonly reportSlowCalls = (): void => {
@@ -205,7 +201,6 @@ export class HandlerSlot {
     this.period = null
     this.call = noCall
     this.isDecoding = false
-    this.scope.options.tracker?.onCallEnded()
   }
 
   maybeReport(now: Millis): void {
@@ -224,9 +219,9 @@ export class HandlerSlot {
   /** Saves a closure for each call. */
   private readonly runHandler = (): unknown => {
     const { handler } = this
-    const { tracker } = this.scope.options
     this.handler = null
-    return handler && (tracker === undefined ? handler() : tracker.run(this.call, handler))
+    this.scope.options.tracker?.enter(this.call)
+    return handler?.()
   }
 
   private within(timeoutMs: Millis, result: Promise<unknown>): Promise<unknown> {

@@ -29,7 +29,7 @@ export class HandlerCall implements RawContext {
     }
   }
 
-  /** Created on demand, because on Node 20 a signal costs more than the rest of a call. */
+  /** Created on demand, because most handlers never read it. */
   get signal(): AbortSignal {
     return (this.controller ??= new AbortController()).signal
   }

@@ -1,65 +1,36 @@
+// test/api/client-process has the cases that need a process of their own.
 import assert from 'node:assert/strict'
+import { AsyncResource } from 'node:async_hooks'
 import { test } from 'node:test'
-import v8 from 'node:v8'
-import { startCluster } from '../fixture.test.ts'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { noCall } from '../handler-scope.ts'
 import { callTracker } from './call-tracker.ts'
 
-const inCallback = (): Promise<number | undefined> => new Promise((resolve) => void setImmediate(() => resolve(callTracker.current())))
+const current = (): number => callTracker.current()
+const inContext = callTracker.captureContext()
 
-for (const [hooks, createHook] of Object.entries({
-  work: null,
-  throw: () => assert.fail('not implemented'),
-  'do nothing': () => () => {},
-})) {
-  test(`concurrent calls keep their numbers after an await if promise hooks ${hooks}`, async (t) => {
-    if (createHook !== null) t.mock.method(v8.promiseHooks, 'createHook', createHook, { times: 1 })
-    const scope = { hasRunningCall: true }
-    callTracker.retain(scope)
-    t.after(() => callTracker.release(scope))
-    const calls = [1, 2].map((call) => callTracker.run(call, () => inCallback().then(() => callTracker.current())))
-    assert.deepEqual([await Promise.all(calls), callTracker.current()], [[1, 2], undefined])
-    if (createHook === null) assert.equal(await callTracker.run(3, inCallback), undefined)
+function inCall<T>(call: number, work: () => T): T {
+  return inContext(() => {
+    callTracker.enter(call)
+    return work()
   })
 }
 
-for (const kind of ['consume', 'work'] as const) {
-  test(`${kind} has promise hooks only while a handler runs`, async (t) => {
-    const { createHook } = v8.promiseHooks
-    let active = 0
-    t.mock.method(v8.promiseHooks, 'createHook', (hooks: v8.HookCallbacks) => {
-      const stop = createHook(hooks) as () => void
-      active += 1
-      return () => ((active -= 1), stop())
-    })
-    const { world, run, until, createTopic, open } = await startCluster()
-    await createTopic('in', 2)
-    const { client } = await open({ tracker: callTracker })
-    const ends: (() => void)[] = []
-    const counts: number[] = []
-    const count = async (): Promise<void> => {
-      await world.clock.advance(10)
-      await inCallback()
-      counts.push(active)
-    }
-    const handler = () => new Promise<void>((resolve) => ends.push(resolve))
-    const options = { group: 'g', topics: ['in'], concurrency: 2 }
-    await run((kind === 'work' ? client.work(options, handler) : client.consume(options, handler)).ready)
-    await count()
-    await run(
-      client.send(
-        'in',
-        [0, 1].map((partition) => ({ value: 'a', partition })),
-      ),
-    )
-    await until(() => ends.length === 2)
-    for (const end of ends) {
-      end()
-      await count()
-    }
-    await run(client.send('in', { value: 'hangs' }))
-    await until(() => ends.length === 3)
-    await count()
-    await run(client.close({ timeoutMs: 0 }))
-    assert.deepEqual([...counts, active], [0, 1, 0, 1, 0])
-  })
-}
+test('concurrent calls keep their numbers after an await, and leave none behind', async () => {
+  const calls = [1, 2].map((call) => inCall(call, () => nextIteration().then(current)))
+  assert.deepEqual([current(), inContext(current), await Promise.all(calls)], [noCall, noCall, [1, 2]])
+})
+
+test('a function that a limiter has bound belongs to its call, also if a timer runs it', async () => {
+  const bound = inCall(1, () => AsyncResource.bind(current))
+  assert.equal(await new Promise((resolve) => void setImmediate(() => resolve(bound()))), 1)
+})
+
+test('the callbacks of timers, and a context that a call captures, belong to no call', async () => {
+  const seen = inCall(1, () => [
+    new Promise((resolve) => void setImmediate(() => resolve(current()))),
+    new Promise((resolve) => void setTimeout(() => resolve(current()))),
+    Promise.resolve(callTracker.captureContext()(current)),
+  ])
+  assert.deepEqual(await Promise.all(seen), [noCall, noCall, noCall])
+})

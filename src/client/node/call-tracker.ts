@@ -1,99 +1,57 @@
-// Follows a handler call through its promises (decision 0169). An async stack trace would end at a promise with two listeners.
-// AsyncLocalStorage would also follow it into timers and `unhandledRejection` listeners, whose `close()` must wait.
-import { AsyncLocalStorage, AsyncResource, executionAsyncId } from 'node:async_hooks'
-import v8 from 'node:v8'
-import { setImmediate } from '../../node/system/real-timers.ts'
-import type { CallTracker, InContext, TrackedScope } from '../handler-scope.ts'
+// Detects whether a `close()` comes from a handler, which may await it (decision 0169). The async context has the number of the call.
+// That context also reaches code that the handler has only caused, and whose `close()` must wait: callbacks, and the process's listeners.
+import { AsyncLocalStorage, AsyncResource, executionAsyncResource } from 'node:async_hooks'
+import { type CallTracker, noCall } from '../handler-scope.ts'
 
-const callKey = Symbol('odradek.call')
-type TrackedPromise = Promise<unknown> & { [callKey]?: number }
-
-const scopes = new Set<TrackedScope>()
-let current: number | undefined
-let isCheckScheduled = false
+const calls = new AsyncLocalStorage<number>()
+let retainCount = 0
+let restoreEmit = (): void => {}
 let uncaughtCount = 0
 const onUncaught = (): void => {
   uncaughtCount += 1
 }
-let stopHooks: (() => void) | null = null
-/** For runtimes without promise hooks. */
-let storage: AsyncLocalStorage<number> | null = null
 
-/** Before Node 24, or with --no-async-context-frame, `enterWith` writes to the running resource. */
-const hasStoresInResources = '_propagate' in AsyncLocalStorage.prototype
-/** Passing the trigger's id halves the cost. */
-const inNewResource: InContext = (work) => new AsyncResource('odradek', executionAsyncId()).runInAsyncScope(work)
+/** Timers, sockets and other handles have `hasRef`. The continuation of a promise has no such resource. */
+function isInEventLoopCallback(): boolean {
+  return 'hasRef' in executionAsyncResource()
+}
 
-/** Returns whether the hooks work. Other runtimes than Node lack the function, throw, or ignore the hooks. */
-function startHooks(): boolean {
-  try {
-    stopHooks = v8.promiseHooks.createHook({
-      init(promise: TrackedPromise) {
-        if (current !== undefined) promise[callKey] = current
-      },
-      before(promise: TrackedPromise) {
-        current = promise[callKey]
-      },
-      after() {
-        current = undefined
-      },
-    }) as () => void
-  } catch {
-    return false
+/**
+ * Node calls the listeners of `unhandledRejection` and `uncaughtException` in the context of the code that has failed. A listener of ours
+ * could leave that context too, but Node and test runners take any listener to mean that the error is handled. The result undoes this.
+ */
+function emitOutsideCalls(): () => void {
+  const emitter: NodeJS.EventEmitter = process
+  const original = Reflect.get(emitter, 'emit')
+  const emit: typeof original = (...given) => calls.run(noCall, () => original.apply(emitter, given))
+  emitter.emit = emit
+  return () => {
+    // Another library may have wrapped it since.
+    if (emitter.emit === emit) emitter.emit = original
   }
-  current = 0
-  const isMarked = callKey in Promise.resolve()
-  current = undefined
-  return isMarked
 }
 
-function maybeStop(): void {
-  for (const scope of scopes) if (scope.hasRunningCall) return
-  stopHooks?.()
-  stopHooks = null
-  current = undefined
-}
-
-/** The hooks slow down every promise of the process, so all clients share them, and they exist only while a handler runs. */
 export const callTracker: CallTracker = {
-  run(call, work) {
-    if (stopHooks === null && storage === null && !startHooks()) storage = new AsyncLocalStorage()
-    if (storage !== null) return storage.run(call, work)
-    const outer = current
-    current = call
-    try {
-      return work()
-    } finally {
-      current = outer
-    }
+  enter: (call) => calls.enterWith(call),
+  current() {
+    const call = calls.getStore() ?? noCall
+    return call === noCall || isInEventLoopCallback() ? noCall : call
   },
-  current: () => (storage === null ? current : storage.getStore()),
   captureContext() {
-    const resource = new AsyncResource('odradek')
-    return hasStoresInResources
-      ? <T>(work: () => T) => resource.runInAsyncScope(inNewResource<T>, null, work)
-      : (work) => resource.runInAsyncScope(work)
+    const resource = calls.run(noCall, () => new AsyncResource('odradek'))
+    return (work) => resource.runInAsyncScope(work)
   },
   uncaughtCount: () => uncaughtCount,
-  onCallEnded() {
-    if (isCheckScheduled) return
-    isCheckScheduled = true
-    // The calls of one event-loop iteration share the cost of starting the hooks.
-    setImmediate(() => {
-      isCheckScheduled = false
-      maybeStop()
-    })
+  retain() {
+    retainCount += 1
+    if (retainCount > 1) return
+    process.on('uncaughtExceptionMonitor', onUncaught)
+    restoreEmit = emitOutsideCalls()
   },
-  retain(scope) {
-    if (scopes.size === 0) process.on('uncaughtExceptionMonitor', onUncaught)
-    scopes.add(scope)
-  },
-  release(scope) {
-    scopes.delete(scope)
-    maybeStop()
-    if (scopes.size > 0) return
+  release() {
+    retainCount -= 1
+    if (retainCount > 0) return
     process.off('uncaughtExceptionMonitor', onUncaught)
-    storage?.disable()
-    storage = null
+    restoreEmit()
   },
 }

@@ -1,5 +1,6 @@
 import * as library from 'odradek/client'
-import { everyCodec } from './scenarios.cjs'
+import { closesInHandlers, everyCodec } from './scenarios.cjs'
 
 await everyCodec(library)
+await closesInHandlers(library)
 console.log('done')

@@ -1,6 +1,7 @@
-// What an application does under each runtime and tool. Nothing here uses a timer.
+// What an application does under each runtime and tool. Only `closesInHandlers` needs real timers.
 const assert = require('node:assert/strict')
 const { randomUUID } = require('node:crypto')
+const { setTimeout: sleep } = require('node:timers/promises')
 
 const compressions = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 const sharedCluster = () => JSON.parse(process.env.CLIENT_OPTIONS)
@@ -16,6 +17,30 @@ function read(client, topic, count) {
       resolve(records)
     })
   })
+}
+
+/** A handler awaits `close()` at once or after a timer. The `close()` of code that an ended call has left behind waits for the next call. */
+async function closesInHandlers({ connect }) {
+  const [client, topic] = [await connect(sharedCluster()), randomUUID()]
+  const timeoutMs = 3_600_000
+  await client.send(topic, [{ value: 'first' }, { value: 'second' }])
+  for (const kind of ['consume', 'work'])
+    for (const closeFrom of [(close) => close(), (close) => sleep(1).then(close)])
+      await new Promise((resolve) => {
+        const options = { group: randomUUID(), topics: [topic], concurrency: 1 }
+        const subscriber = client[kind](options, () => closeFrom(() => subscriber.close({ timeoutMs })).then(resolve))
+      })
+
+  const [second, closed] = [Promise.withResolvers(), Promise.withResolvers()]
+  let hasEnded = false
+  client.consume({ topics: [topic] }, async ({ offset }) => {
+    if (offset === 0) return void closed.resolve(second.promise.then(() => client.close({ timeoutMs })))
+    second.resolve()
+    await sleep(300)
+    hasEnded = true
+  })
+  await closed.promise
+  assert.ok(hasEnded)
 }
 
 /** Writes and reads a record with each compression codec and each codec of values. */
@@ -78,4 +103,4 @@ function optionsOf({ bootstrapServers, admin }) {
   return { bootstrapServers, config: { 'security.protocol': 'SASL_SSL', 'ssl.ca.pem': admin.ca, ...login } }
 }
 
-module.exports = { everyCodec, optionsOf, underFakeTimers }
+module.exports = { closesInHandlers, everyCodec, optionsOf, underFakeTimers }
