@@ -99,6 +99,7 @@ for (const quorum of ['kraft', 'zookeeper']) {
     })
 
     test('moves the overdue job, although it has stored odradek.queue.timers.enable=false', async () => {
+      assert.deepEqual(await readCommitted(stalledQueue.name), ['overdue'], 'no worker has run yet')
       assert.deepEqual(await work(stalledQueue), ['overdue'])
     })
 
