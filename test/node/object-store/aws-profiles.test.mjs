@@ -7,8 +7,8 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { S3Store } from '../../../dist/node/object-store/s3-store.js'
 import { SystemClock } from '../../../dist/node/system/clock.js'
-import { temporaryDirectory } from '../../rig/processes.mjs'
-import { bytes, defaults, error, readInChild, reply, serve, stsDocument } from '../../rig/scripted-s3.mjs'
+import { temporaryDirectory, until } from '../../rig/processes.mjs'
+import { bytes, defaults, error, hang, readInChild, reply, serve, stsDocument } from '../../rig/scripted-s3.mjs'
 
 const hourMs = 3_600_000
 const fromProfile = { credentials: { source: 'profile' } }
@@ -115,11 +115,14 @@ test('a profile runs its credential process, and closing the store does not wait
   await readInChild({ ...fromProfile, endpoint }, environment)
   assert.deepEqual(requests.map(signerOf), ['issued us-east-1'])
 
-  run('-e "setTimeout(Date, 2000)"')
+  const silent = await serve(t, [hang])
+  run(`-e "fetch('${silent.endpoint}')"`)
   t.mock.property(process, 'env', environment)
   const settings = { url: 's3://b', stallTimeoutMs: 30_000, s3: { ...defaults, ...fromProfile, endpoint } }
   const store = new S3Store(settings, { environment, clock: new SystemClock() })
   const read = store.get('a')
+  // The SDK must have read its files before the test restores the real variables.
+  await until('the process runs', () => silent.requests.length === 1)
   store.close()
   await assert.rejects(read, /aborted/)
 })
