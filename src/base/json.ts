@@ -1,5 +1,3 @@
-import { messageOf } from './log-text.ts'
-
 /** Null unless `text` is a JSON object. */
 export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> | null {
   try {
@@ -8,24 +6,6 @@ export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> | 
   } catch {
     return null
   }
-}
-
-const typingMistakes: readonly (readonly [RegExp, string])[] = [
-  [/^\s*$/, 'it is empty'],
-  [/\0/, 'it mixes UTF-8 and UTF-16; save it as UTF-8'],
-  [/```/, 'it has a Markdown code fence; remove it'],
-  [/\/[/*]|#/, 'JSON has no comments; remove them'],
-  [/['\u2018-\u201e]|[{,]\s*\w+\s*:/, 'JSON needs straight double quotes around names and strings'],
-  [/,\s*[\]}]/, 'JSON allows no trailing comma before } or ]'],
-  [/[\u00a0\u200b\ufeff]/, 'it contains a no-break space or an invisible character'],
-]
-
-/** Names the usual causes of an `error` of JSON.parse, whose own message gives only a position. */
-export function jsonSyntaxProblem(text: string, error: unknown): string {
-  const outsideStrings = text.replace(/\\./g, '').replace(/"[^"]*"/g, '""')
-  const message = messageOf(error)
-  const cause = typingMistakes.find(([pattern]) => pattern.test(outsideStrings))?.[1]
-  return cause === undefined ? message : `${cause} (${message})`
 }
 
 /** JSON that parses to the same value, and also escapes the control and format characters that `JSON.stringify` leaves. */

@@ -1,8 +1,7 @@
 // JSON values whose numbers keep their digits. JSON.parse rounds integers beyond 2^53 and long decimals.
 import { LosslessNumber, parse } from 'lossless-json'
 import { TextDecoder } from 'node:util'
-import { jsonSyntaxProblem } from '../base/json.ts'
-import { truncated } from '../base/log-text.ts'
+import { messageOf, printable, truncated } from '../base/log-text.ts'
 import { SchemaError } from './codec.ts'
 
 export type ExactJson = null | boolean | string | LosslessNumber | ExactJson[] | ExactObject
@@ -15,7 +14,7 @@ export function parseExact(text: string): ExactJson {
   try {
     return parse(text) as ExactJson
   } catch (error) {
-    throw new SchemaError(`invalid JSON: ${error instanceof RangeError ? 'it is nested too deeply' : jsonSyntaxProblem(text, error)}`)
+    throw new SchemaError(`invalid JSON: ${error instanceof RangeError ? 'it is nested too deeply' : printable(messageOf(error))}`)
   }
 }
 

@@ -1,6 +1,6 @@
 // Saved plans, in the JSON format of kafka-reassign-partitions, and their check against the cluster. Pure.
 // Kafka's tool ignores the two extra fields, `cluster_id` and `current_replicas`, by which a stale plan is recognized.
-import { jsonSyntaxProblem } from '../../base/json.ts'
+import { messageOf, printable } from '../../base/log-text.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -33,7 +33,7 @@ export function parsePlanFile(text: string): SavedPlan {
   } catch (error) {
     if (text.includes('Proposed partition reassignment'))
       throw invalid('it is the whole output of kafka-reassign-partitions --generate; keep only the JSON of the proposed assignment')
-    throw invalid(jsonSyntaxProblem(text, error))
+    throw invalid(printable(messageOf(error)))
   }
   if (!isObject(file) || !Array.isArray(file['partitions'])) throw invalid('it has no list "partitions"')
   if ((file['version'] ?? 1) !== 1) throw invalid('its "version" is not the number 1')

@@ -1,4 +1,5 @@
-import { escapedJson, jsonObjectOf, jsonSyntaxProblem, jsonText } from '../../base/json.ts'
+import { escapedJson, jsonObjectOf, jsonText } from '../../base/json.ts'
+import { messageOf, printable } from '../../base/log-text.ts'
 import { jsonChildren } from '../../base/json-source.ts'
 import { type ConsumedRecord, InvalidRecordError, type RawHeader, type RecordToProduce } from '../../client/records/topic-record.ts'
 import { type DecodedRecord, type FieldName, fieldNames, isDecoded } from '../../client/records/decoded-record.ts'
@@ -118,7 +119,7 @@ function decodeRecord(bytes: Buffer): { readonly text: JsonText; readonly encodi
   try {
     JSON.parse(text)
   } catch (error) {
-    throw new InvalidRecordError(jsonSyntaxProblem(text, error))
+    throw new InvalidRecordError(printable(messageOf(error)))
   }
   if (!text.trimStart().startsWith('{')) throw new InvalidRecordError('expected a JSON object such as {"key":"k","value":"v"}')
   return { text, encoding: 'utf8' }

@@ -57,7 +57,7 @@ test('JSON input that would lose data is refused', () => {
     '[]': /JSON object/,
     '{}': /"value" is missing/,
     '{"value":"a","payload":1}': /unknown field "payload"/,
-    '{"value":"a",}': /trailing comma/,
+    '{"value":"a",}': /in JSON at position 13/,
     '{"payload":null,"payload_error":"Avro"}': /unknown field "payload_error"/,
     '{"value":{"base64":"a*b"}}': /base64/,
     '{"value":"\\ud800"}': /surrogate/,
