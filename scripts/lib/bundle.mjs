@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { esbuild } from './compile.mjs'
 import { dist, root } from './paths.mjs'
 
@@ -58,6 +59,9 @@ function bundleForCodeCache(build, entry, exports) {
   )
 }
 
+/** Part of the bundles, because Jest cannot require ES modules, and loading them would slow every start. The first imports the others. */
+const textDecoder = ['encoding-lite', 'single-byte', 'utf8', 'utf16'].map((it) => `@exodus/bytes/${it}.js`)
+
 /** The directories of `odradek`, `odradek/client`, `odradek/kafkajs`, `odradek/opentelemetry` and `odradek/testing`. */
 const libraries = { api: 'api', client: 'client/node', kafkajs: 'kafkajs', opentelemetry: 'opentelemetry', testing: 'testing' }
 
@@ -88,6 +92,7 @@ export function bundle() {
       entryPoints: entries.map((name) => join(dist, name)),
       bundle: true,
       packages: 'external',
+      alias: Object.fromEntries(textDecoder.map((it) => [it, fileURLToPath(import.meta.resolve(it))])),
       format: 'esm',
       platform: 'node',
       target: 'node26',

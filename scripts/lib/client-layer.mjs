@@ -19,7 +19,7 @@ const allowed = [
   'node/jaas-file.ts',
   'node/meta-properties-name.ts',
   'node/properties-file.ts',
-  'node/text-encoding.ts',
+  'node/user-files.ts',
 ]
 /** The client has config/security-configs.ts and protocol/client-apis.ts instead. */
 const brokerTables = /^(?:config\/broker-configs\.ts|config\/tables\/(?!security\.ts|oauth\.ts)|protocol\/apis\.ts)/

@@ -9,7 +9,7 @@ import { fromZooKeeper, type MigrationOptions } from '../node/migration/from-zoo
 import { toZooKeeper } from '../node/migration/to-zookeeper.ts'
 import { type SystemPorts, systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
-import { decodeText, readUserFile } from '../node/text-encoding.ts'
+import { readUserText } from '../node/user-files.ts'
 
 export interface MigrateFlags {
   readonly config: string
@@ -65,5 +65,5 @@ function saslLogin({ setAcl, digestFile }: MigrateFlags): ZooKeeperLogin | undef
 }
 
 function digestIn(path: string): string {
-  return decodeText(path, readUserFile(path, '--digest-file')).trim()
+  return readUserText(path, '--digest-file').trim()
 }

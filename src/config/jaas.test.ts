@@ -53,7 +53,7 @@ test('an error has a position and a remedy', () => {
     ['S {\n M p="hunter2";\n};', /^2:4 expected a control flag/],
     ['S {\n M required u="a";\n p="hunter2";\n};', /^3:2 an option follows the end of an entry/],
     ['S {\n M required p="hunter2;\n};', /^2:15 this quote is not closed/],
-    ['S {\n M required p=“hunter2”;\n};', /^2:15 found a typographic quote/],
+    ['S {\n M required p=“hunter2”;\n};', /^2:15 found the character U\+201C.*straight quotes/],
     ['S {\n M required p=ab/hunter2\n;};', /^2:17 found a special character outside quotes/],
     ['S {\n M required p="${hunter2}";\n};', /^2:15 the value refers to a system property/],
     ['# users\nS {};', /^1:1 JAAS comments start with \/\//],

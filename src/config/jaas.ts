@@ -6,7 +6,7 @@
  *
  * Any token may be part of a password, so errors give positions and never quote the text.
  */
-import { describeCharacter, firstLookAlike } from './look-alikes.ts'
+import { describeCharacter, firstStrayCharacter } from './stray-characters.ts'
 
 export interface JaasEntry {
   readonly loginModule: string
@@ -162,8 +162,9 @@ class Tokens {
     if (string !== null) return { ...position, kind: 'text', text: unescape(string[1] ?? string[2] ?? '') }
     const text = this.match(word)?.[0]
     if (text === undefined) throw new JaasError(position, this.unexpected(first))
-    const lookAlike = /[\p{Pi}\p{Pf}„]/u.exec(text)?.[0] ?? firstLookAlike(text)
-    if (lookAlike !== undefined) throw new JaasError(position, `found ${describeCharacter(lookAlike)} outside quotes; retype it in ASCII`)
+    const stray = /[\p{Pi}\p{Pf}„]/u.exec(text)?.[0] ?? firstStrayCharacter(text)
+    if (stray !== undefined)
+      throw new JaasError(position, `found ${describeCharacter(stray)} outside quotes; retype it in ASCII, with straight quotes`)
     return { ...position, kind: 'text', text }
   }
 

@@ -1,8 +1,8 @@
 import { type ConfigKey, directoryKeys, isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
-import { describeCharacter, firstLookAlike, withoutLookAlikes } from './look-alikes.ts'
 import type { ConfigProblem, PropertyEntry } from './primitives.ts'
 import type { ParsedServerConfig } from './server-config.ts'
+import { asIntended, describeCharacter, firstStrayCharacter } from './stray-characters.ts'
 
 /** Text that is valid in a properties file, but probably does not mean what its author intended. */
 interface Mistake {
@@ -61,13 +61,12 @@ function withWarnings(warnings: readonly ConfigProblem[], mistakes: readonly Mis
 function nameMistake(entry: PropertyEntry): Mistake | undefined {
   const character = /[^ -~]/u.exec(entry.name)?.[0]
   if (character === undefined) return undefined
-  // A look-alike of a space or of the separator makes the parser split the line in the wrong place.
-  const [name = '', ...rest] = withoutLookAlikes(entry.name)
+  // A non-ASCII space or separator makes the parser split the line in the wrong place.
+  const [name = '', ...rest] = asIntended(entry.name)
     .trim()
     .split(/\s*[=:]\s*/)
-  const value = [rest.join(':'), withoutLookAlikes(entry.value)].join(' ').replace(/^\s*=/, '').trim()
-  const remedy = character === '\0' ? 'part of the file is probably UTF-16, so save all of it as UTF-8' : 'retype the line in ASCII'
-  const message = `is not recognized, because its name contains ${describeCharacter(character)}; ${remedy}`
+  const value = [rest.join(':'), asIntended(entry.value)].join(' ').replace(/^\s*=/, '').trim()
+  const message = `is not recognized, because its name contains ${describeCharacter(character)}; retype the line in ASCII`
   return { entry, intended: { ...entry, name, value }, message }
 }
 
@@ -78,7 +77,7 @@ function valueMistake(entry: PropertyEntry): Mistake | undefined {
   if (key.name === 'sasl.jaas.config' && !/^["']/.test(entry.value)) return undefined
   let value = entry.value
   const causes: string[] = []
-  for (const find of [inlineComment, quotes, lookAlike, separators, unexpandedPath]) {
+  for (const find of [inlineComment, quotes, strayCharacter, separators, unexpandedPath]) {
     const finding = find(value, key)
     if (finding === undefined) continue
     value = finding.intended
@@ -103,10 +102,10 @@ function quotes(value: string): Finding | undefined {
   return { intended, cause: 'includes the quotes, because a properties file has no quoting; remove them' }
 }
 
-function lookAlike(value: string, key: ConfigKey): Finding | undefined {
-  const character = isSensitive(key) ? undefined : firstLookAlike(value)
+function strayCharacter(value: string, key: ConfigKey): Finding | undefined {
+  const character = isSensitive(key) ? undefined : firstStrayCharacter(value)
   if (character === undefined) return undefined
-  return { intended: withoutLookAlikes(value).trim(), cause: `contains ${describeCharacter(character)}; retype the value` }
+  return { intended: asIntended(value).trim(), cause: `contains ${describeCharacter(character)}; retype the value` }
 }
 
 function separators(value: string, key: ConfigKey): Finding | undefined {

@@ -2,7 +2,7 @@ import { closestName } from '../base/spelling.ts'
 import { authorizerKeys } from './authorizer-configs.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { brokerKey } from './layers.ts'
-import { withoutLookAlikes } from './look-alikes.ts'
+import { asIntended } from './stray-characters.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
 
 export interface Advice {
@@ -112,7 +112,7 @@ function knownPurpose(name: string): string | undefined {
 
 /** Undoes the spellings of environment variables, YAML and shell scripts: `KAFKA_LOG_DIRS`, `log-dirs`, `"log.dirs"`. */
 function normalized(name: string): string {
-  return withoutLookAlikes(name)
+  return asIntended(name)
     .toLowerCase()
     .replace(/[_-]/g, '.')
     .replace(/^[\s"'.]+|[\s"']+$/g, '')

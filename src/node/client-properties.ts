@@ -12,7 +12,7 @@ import { systemProviders } from './config-providers.ts'
 import type { Endpoint } from '../network/client/connections.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { parsePropertiesFile } from './properties-file.ts'
-import { decodeText, readUserFile } from './text-encoding.ts'
+import { decodeLeniently, readUserText } from './user-files.ts'
 
 interface Reporting {
   readonly warn: (message: string) => void
@@ -60,9 +60,9 @@ export function readClientProperties(path: string, env: Environment, { warn, err
   if (/^[{<]|^---$/.test(file.entries[0]?.name ?? '')) warn(`${path} is not a properties file. Write one name=value per line.`)
   const entries = withJavaNames(resolved.entries, (entry) => {
     try {
-      return decodeText(entry.name, readFileSync(entry.value))
+      return decodeLeniently(readFileSync(entry.value))
     } catch (error) {
-      const cause = error instanceof Error && 'code' in error ? String(error.code) : 'unsupported encoding'
+      const cause = error instanceof Error && 'code' in error ? String(error.code) : String(error)
       throw refusal([{ ...entry, message: `must be the path of a readable PEM file (${cause})` }])
     }
   })
@@ -93,9 +93,9 @@ export function readClientProperties(path: string, env: Environment, { warn, err
 
 /** The file is read once, because it may be a pipe. */
 function readClientFile(path: string): PropertiesFile {
-  const bytes = readUserFile(path, 'the configuration')
-  const entries = librdkafkaEntries(decodeText(path, bytes))
-  return entries === null ? parsePropertiesFile(path, bytes, securityKey) : { entries, problems: [], warnings: [] }
+  const text = readUserText(path, 'the configuration')
+  const entries = librdkafkaEntries(text)
+  return entries === null ? parsePropertiesFile(text, securityKey) : { entries, problems: [], warnings: [] }
 }
 
 /** Without one of these keys, a command silently uses another cluster or no TLS. */
@@ -108,7 +108,7 @@ function misspelledKeys(entries: readonly PropertyEntry[]): ConfigProblem[] {
   return ['bootstrap.servers', 'security.protocol'].flatMap((key) => {
     const close = entries.find((it) => lettersOf(it.name).endsWith(lettersOf(key)))
     if (close === undefined || entries.some((it) => it.name === key)) return []
-    const cause = /[^ -~]/.test(close.name) ? ', because it contains invisible characters or has another encoding' : ''
+    const cause = /[^ -~]/.test(close.name) ? ', because it contains a character that is not ASCII' : ''
     return [{ line: close.line, name: close.name, message: `is ignored${cause}; write ${key}` }]
   })
 }

@@ -5,7 +5,7 @@ import type { ConfigProvider, Lookup, ProviderContext } from '../config/referenc
 import { StartProblem } from './exit-codes.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
 import { readProperties } from './properties-file.ts'
-import { decodeText } from './text-encoding.ts'
+import { decodeText } from './user-files.ts'
 
 type Parameters = ReadonlyMap<string, string>
 

@@ -31,10 +31,12 @@ test('KAFKA_OPTS names the file and supplies its system properties', () => {
 })
 
 test('files from Windows tools are read', () => {
-  for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'latin1')]) {
+  for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
     writeFileSync(path, bytes)
     assert.equal(read(`${option}${path} -Dsecret=a`), 'aé')
   }
+  writeFileSync(path, text, 'latin1')
+  assert.match(read(`${option}${path} -Dsecret=a`) ?? '', /JAAS file jaas\.conf: line 2 .*save it as UTF-8$/)
 })
 
 test('a problem names the file and the position', () => {

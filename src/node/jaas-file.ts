@@ -3,7 +3,7 @@ import type { Environment } from '../config/environment.ts'
 import { JaasError, parseJaasFile } from '../config/jaas.ts'
 import { jaasFileProperty, type JaasFileSource, noJaasFile } from '../config/jaas-lookup.ts'
 import { StartProblem } from './exit-codes.ts'
-import { decodeText } from './text-encoding.ts'
+import { decodeText } from './user-files.ts'
 
 /** The variables through which Kafka's start script and the JVM take system properties, lowest precedence first. */
 const optionVariables = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', 'KAFKA_OPTS']
@@ -20,12 +20,12 @@ function fileReader(properties: ReadonlyMap<string, string>): JaasFileSource {
   if (path === '') return () => noJaasFile()
   return () => {
     try {
-      return { path, sections: parseJaasFile(decodeText(path, readFileSync(path)), properties) }
+      return { path, sections: parseJaasFile(decodeText(`the JAAS file ${path}`, readFileSync(path)), properties) }
     } catch (error) {
       if (error instanceof JaasError) {
         return { problem: `the JAAS file is invalid at ${path}:${error.position.line}:${error.position.column}: ${error.message}` }
       }
-      if (error instanceof StartProblem) return { problem: `the JAAS file ${path} is encoded as UTF-32; save it as UTF-8` }
+      if (error instanceof StartProblem) return { problem: error.message.replace(/\.$/, '') }
       if (!(error instanceof Error && 'syscall' in error && 'code' in error)) throw error
       return {
         problem: `the JAAS file ${path} cannot be read (${String(error.code)}); check -D${jaasFileProperty} and the file's permissions`,

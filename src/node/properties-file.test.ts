@@ -4,6 +4,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { printable } from '../base/log-text.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { loadServerConfig } from './server-properties.ts'
@@ -49,45 +51,88 @@ describe('encodings', () => {
   const text = withLine(6, 'log.dirs=bücher')
   const utf16 = (content: string): Buffer => Buffer.from(content.replaceAll('\n', '\r\n'), 'utf16le')
 
-  test('UTF-8 and UTF-16 are read alike, with or without a byte order mark', () => {
-    for (const content of [text, `\ufeff${text}`]) {
-      for (const bytes of [Buffer.from(content), utf16(content), utf16(content).swap16()]) {
-        const { config, warnings } = load(bytes)
-        assert.deepEqual([config.logDirs, config.processRoles, warnings], [['bücher'], ['broker', 'controller'], ''])
-      }
+  test('UTF-8, and UTF-16 with a byte order mark, are read alike', () => {
+    const marked = `\ufeff${text}`
+    for (const bytes of [Buffer.from(text), Buffer.from(marked), utf16(marked), utf16(marked).swap16()]) {
+      const { config, warnings } = load(bytes)
+      assert.deepEqual([config.logDirs, config.processRoles, warnings], [['bücher'], ['broker', 'controller'], ''])
     }
   })
 
-  test('a line that is not UTF-8 is ISO-8859-1, and the warning shows the result', () => {
-    const { config, warnings } = load(Buffer.from(text, 'latin1'))
-    assert.deepEqual(config.logDirs, ['bücher'])
-    assert.match(warnings, /server\.properties:6: log\.dirs is not valid UTF-8.*'bücher'.*another encoding/)
-    assert.match(load(Buffer.from(withLine(6, 'log.dirs=\xc8\xd5\xd6\xbe'), 'latin1')).warnings, /:6: .*save it as UTF-8/)
+  test('another encoding is refused, also in a comment', () => {
+    assert.match(refusal(Buffer.from(text, 'latin1')), /server\.properties: line 6 .*save it as UTF-8/)
+    assert.match(refusal(Buffer.from(withLine(7, '# größe'), 'latin1')), /server\.properties: line 7 .*save it as UTF-8/)
+    assert.match(refusal(utf16(text)), /server\.properties: line 1 .*save it as UTF-8/)
   })
+})
 
-  test('a comment in another encoding does not change a UTF-8 path', () => {
-    const { config, warnings } = load(Buffer.concat([Buffer.from('# größe\n', 'latin1'), Buffer.from(text)]))
-    assert.deepEqual([config.logDirs, warnings], [['bücher'], ''])
-  })
-
-  test('a directory that was formatted under another decoding stays in use', () => {
-    const format = (name: string): void => {
-      mkdirSync(join(root, name))
-      writeFileSync(join(root, name, 'meta.properties'), '')
+describe('a directory that was created under another reading of its name', () => {
+  let count = 0
+  /** A new parent, in which the named directories are formatted. */
+  const parentOf = (...names: string[]): string => {
+    const parent = join(root, String(count++))
+    for (const name of names) {
+      mkdirSync(join(parent, name), { recursive: true })
+      writeFileSync(join(parent, name, 'meta.properties'), '')
     }
-    const latin1 = Buffer.from(withLine(6, `log.dirs=${escapeProperty(root)}/aü`), 'latin1')
-    format('a\ufffd')
-    assert.deepEqual(load(latin1).config.logDirs, [`${root}/a\ufffd`])
-    assert.match(load(latin1).warnings, /:6: log\.dirs is taken as .* holds this node's data/)
-    format('aü')
-    assert.deepEqual(load(latin1).config.logDirs, [`${root}/aü`])
-    format('bÃ¼')
-    assert.deepEqual(load(withLine(6, `log.dirs=${escapeProperty(root)}/bü`)).config.logDirs, [`${root}/bÃ¼`])
+    return parent
+  }
+  const line = (key: string, parent: string, ...names: string[]): string =>
+    `${key}=${names.map((it) => escapeProperty(join(parent, it))).join(',')}`
+  const assertAdvice = (content: string, place: string, from: string, to: string): void => {
+    const message = refusal(content)
+    assert.ok(message.includes(`server.properties:${place} `) && message.endsWith(`rename '${from}' to '${to}'`), message)
+  }
+
+  const readings: Record<string, readonly [given: string, onDisk: string]> = {
+    'UTF-8, read by Kafka': ['bücher', 'bÃ¼cher'],
+    'UTF-8 in a parent, read by Kafka': ['данные/kafka (1)', `${Buffer.from('данные').toString('latin1')}/kafka (1)`],
+    'ISO-8859-1, read as UTF-8': ['bücher', 'b\ufffdcher'],
+    'GBK, read as ISO-8859-1': ['日志', 'ÈÕÖ¾'],
+    'Shift JIS, read as ISO-8859-1': ['ログ-1', '\x83\x8d\x83O-1'],
+  }
+  for (const [name, [given, onDisk]] of Object.entries(readings)) {
+    test(`is named in a refusal: ${name}`, () => {
+      const parent = parentOf(onDisk)
+      assertAdvice(withLine(6, line('log.dirs', parent, given)), '6: log.dirs', printable(join(parent, onDisk)), join(parent, given))
+    })
+  }
+
+  test('is found for each key that names data', () => {
+    const parent = parentOf('first', 'bÃ¼')
+    const [from, to] = [join(parent, 'bÃ¼'), join(parent, 'bü')]
+    assertAdvice(withLine(6, line('log.dirs', parent, 'first', 'bü')), '6: log.dirs', from, to)
+    assertAdvice(withLine(6, line('log.dir', parent, 'bü')), '6: log.dir', from, to)
+    assertAdvice(withLine(7, line('metadata.log.dir', parent, 'bü')), '7: metadata.log.dir', from, to)
+    assertAdvice(withLine(7, `odradek.remote.storage.url=${pathToFileURL(parent).href}/bü`), '7: odradek.remote.storage.url', from, to)
   })
 
-  test('UTF-32, and UTF-16 appended to UTF-8, are named', () => {
-    assert.match(refusal(Buffer.from(Uint32Array.from(`\ufeff${text}`, (it) => it.charCodeAt(0)).buffer)), /UTF-32/)
-    assert.match(load(Buffer.concat([Buffer.from(text), utf16('num.partitions=2\n')])).warnings, /:7: .*UTF-16/)
+  test('is found if a config provider supplies the path', () => {
+    const parent = parentOf('ÈÕÖ¾')
+    writeFileSync(join(parent, 'path'), join(parent, '日志'))
+    const provider = 'config.providers=dir\nconfig.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider'
+    const content = withLine(6, `log.dirs=\${dir:${escapeProperty(parent)}:path}\n${provider}`)
+    assertAdvice(content, '6: log.dirs', join(parent, 'ÈÕÖ¾'), join(parent, '日志'))
+  })
+
+  test('is found if its name is not UTF-8', { skip: process.platform !== 'linux' }, () => {
+    const parent = parentOf('first')
+    const inParent = (name: string): Buffer => Buffer.concat([Buffer.from(parent), Buffer.from(name, 'latin1')])
+    mkdirSync(inParent('/bü'))
+    writeFileSync(inParent('/bü/meta.properties'), '')
+    assertAdvice(withLine(6, line('log.dirs', parent, 'bü')), '6: log.dirs', join(parent, 'b\ufffd'), join(parent, 'bü'))
+  })
+
+  test('is not hidden by an empty directory with the right name', () => {
+    const parent = parentOf('bÃ¼')
+    mkdirSync(join(parent, 'bü'))
+    assert.match(refusal(withLine(6, line('log.dirs', parent, 'bü'))), /move '.*bü' away, and rename/)
+  })
+
+  test('is not assumed for a formatted directory, an added disk, or a neighbour in the same script', () => {
+    const parent = parentOf('bü', 'bÃ¼', 'disk-ä', '节点一')
+    for (const names of [['bü'], ['bÃ¼'], ['disk-ä', 'disk-ö'], ['节点二']])
+      assert.equal(load(withLine(6, line('log.dirs', parent, ...names))).config.logDirs.length, names.length)
   })
 })
 
@@ -101,9 +146,9 @@ describe('a mistake that leaves the file valid is named, and the value stays lit
     ['“logs”', ['“logs”'], /quotes/],
     ['logs;', ['logs;'], /semicolon/],
     ['/a /b', ['/a /b'], /separate entries with commas/],
-    ['a，b', ['a，b'], /full-width character \(U\+FF0C\)/],
-    ['logs\u200b', ['logs\u200b'], /'logs\\u200B'.*invisible character/],
-    ['l\u043egs', ['l\u043egs'], /Cyrillic letter \(U\+043E\)/],
+    ['a，b', ['a，b'], /character U\+FF0C/],
+    ['logs\u200b', ['logs\u200b'], /'logs\\u200B'.*character U\+200B/],
+    ['l\u043egs', ['l\u043egs'], /character U\+043E/],
     ['a,~/logs', ['a', '~/logs'], /tilde is not expanded/],
     ['$HOME/logs', ['$HOME/logs'], /\$HOME literally/],
     ['D:\\data\\topics', ['D:data\topics'], /backslash.*'D:data\\u0009opics'/],
@@ -126,13 +171,18 @@ describe('a mistake that leaves the file valid is named, and the value stays lit
   test('a key with a no-break space is ignored, as in Kafka', () => {
     const { config, warnings } = load(withLine(7, '\u00a0log.retention.ms\u00a0=\u00a05'))
     assert.equal(config.topicDefaults.retentionMs, 604_800_000)
-    assert.match(warnings, /^.+:7: \\u00A0log\.retention\.ms\\u00A0 is not recognized.*no-break space \(U\+00A0\)[^\n]+$/)
+    assert.match(warnings, /^.+:7: \\u00A0log\.retention\.ms\\u00A0 is not recognized.*character U\+00A0[^\n]+$/)
+  })
+
+  test('a key with a Cyrillic letter is named, and refused if it would turn on protection', () => {
+    assert.match(load(withLine(7, 'l\u043eg.retention.ms=5')).warnings, /:7: .* is not recognized.*U\+043E/)
+    assert.match(refusal(withLine(7, '\u0430uthorizer.class.name=a.B')), /:7: .*could drop protection/)
   })
 
   test('a password is never shown', () => {
-    const digest = 'zookeeper.set.acl=true\nodradek.zookeeper.digest.username=u\nodradek.zookeeper.digest.password="s3cr\\et\xe9" # x'
-    const { warnings } = load(Buffer.from([standard[1], ...standard.slice(3), 'zookeeper.connect=zk:2181', digest].join('\n'), 'latin1'))
-    assert.match(warnings, /backslash[^]*UTF-8[^]*comment.*quotes/)
+    const digest = 'zookeeper.set.acl=true\nodradek.zookeeper.digest.username=u\nodradek.zookeeper.digest.password="s3cr\\et" # x'
+    const { warnings } = load([standard[1], ...standard.slice(3), 'zookeeper.connect=zk:2181', digest].join('\n'))
+    assert.match(warnings, /backslash[^]*comment.*quotes/)
     assert.doesNotMatch(warnings, /s3cr/)
   })
 })
@@ -151,7 +201,7 @@ describe('a mistake that makes the file invalid is the only error', () => {
     [5, 'controller.listener.names=CONTROLLER # internal', /inline comment/],
     [6, 'log.dirs=logs,', /empty entry/],
     [6, 'log.dirs=E:\\upload', /backslash before 'u'/],
-    [7, 'log.retention.ms=\u20131', /dash \(U\+2013\)/],
+    [7, 'log.retention.ms=\u20131', /U\+2013/],
     [7, 'num.io.threads=8 ; per disk', /inline comment/],
   ]
   for (const [line, written, cause] of cases) {

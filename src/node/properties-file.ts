@@ -1,32 +1,14 @@
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { Properties, type PropertyNode } from 'properties-file/parser'
-import { directoryKeys, isSensitive, type KeyLookup } from '../config/config-key.ts'
+import { isSensitive, type KeyLookup } from '../config/config-key.ts'
 import type { ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
-import { decodeLines, readUserFile, toByteEncoding } from './text-encoding.ts'
+import { readUserText } from './user-files.ts'
 
 /** Reads a node's file. @throws StartProblem if the file cannot be read or decoded */
 export function readPropertiesFile(path: string, findKey: KeyLookup): PropertiesFile {
-  const content = readUserFile(path, 'the configuration')
-  const bytes = toByteEncoding(path, content)
-  const otherReadings = (['utf8', 'latin1'] as const).flatMap((it) => readProperties(bytes.toString(it)))
-  return parsePropertiesFile(path, content, findKey, (entry, warn) => {
-    const formatted = formattedReading(entry, otherReadings)
-    if (formatted === undefined) return undefined
-    const reason = `which holds this node's data, although the line reads '${entry.value}'; the directory was created under another encoding`
-    warn(`is taken as '${formatted.value}', ${reason}. Stop the node and rename the directory to match`)
-    return formatted
-  })
+  return parsePropertiesFile(readUserText(path, 'the configuration'), findKey)
 }
 
-/** @throws StartProblem if the content cannot be decoded */
-export function parsePropertiesFile(
-  path: string,
-  content: Buffer,
-  findKey: KeyLookup,
-  maybeReplace?: (entry: PropertyEntry, warn: (message: string) => void) => PropertyEntry | undefined,
-): PropertiesFile {
-  const { text, latin1Lines } = decodeLines(toByteEncoding(path, content))
+export function parsePropertiesFile(text: string, findKey: KeyLookup): PropertiesFile {
   const { nodes, malformedLines } = parseNodes(text)
   const problems: ConfigProblem[] = []
   const warnings: ConfigProblem[] = []
@@ -39,12 +21,6 @@ export function parsePropertiesFile(
       return entry
     }
     warnings.push(...backslashWarnings(node, findKey).map(note))
-    const replacement = maybeReplace?.(entry, (message) => warnings.push(note(message)))
-    if (replacement !== undefined) return replacement
-    if (latin1Lines.some(spans)) {
-      const remedy = 'if the file has another encoding, save it as UTF-8'
-      warnings.push(note(`is not valid UTF-8, so it is read as ISO-8859-1, as in Kafka${resultOf(node, findKey)}; ${remedy}`))
-    }
     return entry
   })
   return { entries, problems, warnings }
@@ -62,17 +38,6 @@ export function readPropertySpans(text: string): readonly { name: string; firstL
 
 function entryOf(node: PropertyNode): PropertyEntry {
   return { name: node.key, value: node.value.trim(), line: node.startingLineNumber }
-}
-
-/**
- * A directory with a non-ASCII name may have been created from another decoding of the same line: by Kafka, which always uses ISO-8859-1,
- * or from UTF-8 with replacement characters. Returns that reading if only its directories are formatted.
- */
-function formattedReading(entry: PropertyEntry, otherReadings: readonly PropertyEntry[]): PropertyEntry | undefined {
-  if (!directoryKeys.has(entry.name)) return undefined
-  const directoriesOf = ({ value }: PropertyEntry): string[] => value.split(',').map((it) => it.trim())
-  const formattedCount = (it: PropertyEntry): number => directoriesOf(it).filter((dir) => existsSync(join(dir, 'meta.properties'))).length
-  return otherReadings.find((it) => it.line === entry.line && it.value !== entry.value && formattedCount(it) > formattedCount(entry))
 }
 
 /** The parser throws at a malformed `\u` escape without naming the line. Such escapes are kept as text, and their lines returned. */

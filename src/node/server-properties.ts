@@ -13,6 +13,7 @@ import { requireBrokerId } from './stored-broker-id.ts'
 import { systemProviders } from './config-providers.ts'
 import { usageProblem } from './exit-codes.ts'
 import { findDataDirectory } from './image/find-data.ts'
+import { misreadDirectories } from './misread-directories.ts'
 import { readPropertiesFile } from './properties-file.ts'
 import { memoryLimitKey } from '../config/memory-plan.ts'
 import { containerMemoryBytes } from './system/container-memory.ts'
@@ -78,14 +79,17 @@ export function readServerConfig(
   )
   const overridden = new Set([...fromEnv, ...over].map((it) => it.name))
   const applies = (it: { readonly name: string }): boolean => !overridden.has(it.name)
-  const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), (entries) =>
+  const given = [...file.entries.filter(applies), ...fromEnv, ...over]
+  const parsed = parseWithProviders(given, systemProviders(process.env), (entries) =>
     parseServerConfig(withDataDirectory(withContainerLimit(entries)), jaasFile),
   )
   const placed = (it: ConfigProblem): PlacedProblem => ({
     ...it,
     place: it.line === 0 ? (fromEnv.find(({ name }) => name === it.name)?.variable ?? source) : `${source}:${it.line}`,
   })
-  const problems = [...file.problems, ...('problems' in parsed ? parsed.problems : [])].sort((a, b) => a.line - b.line)
+  const problems = [...file.problems, ...('problems' in parsed ? parsed.problems : misreadDirectories(parsed.config, given))].sort(
+    (a, b) => a.line - b.line,
+  )
   return {
     config: 'config' in parsed && problems.length === 0 ? withHostName(parsed.config, hostname()) : null,
     problems: withoutMisplacedSecrets(brokerKey, file.entries, problems).map(placed),

@@ -47,7 +47,7 @@ async function fails(cli, words, status, message, options) {
 
 test('a new user logs in, and can do what its ACLs allow', async () => {
   await admin.ok('topic create shared -p 3 -r 3')
-  await admin.ok(['user', 'create', 'alice', '--password-file', fileWith('\ufeffpass word\r\n')])
+  await admin.ok(['user', 'create', 'alice', '--password-file', fileWith('\ufeffpass word\r\n  \r\n')])
   const alice = cliAs({ username: 'alice', password: 'pass word' })
   await fails(alice, 'topic describe shared', 1, /lacks the required ACL on the topic \(TOPIC_AUTHORIZATION_FAILED\)/)
   await fails(alice, 'user list', 1, /lacks the required ACL on the cluster/)
@@ -65,6 +65,8 @@ test('a restore needs ALTER on the cluster, DELETE on a topic that it replaces, 
   await admin.ok('config set --cluster odradek.deleted.topic.retention.ms=600000')
   for (const action of ['create', 'delete', 'create']) await admin.ok(`topic ${action} kept`)
   await admin.ok(['user', 'create', 'carol', '--password-file', fileWith('secret')])
+  assert.match((await admin.run(['user', 'create', 'dave', '--password-file', fileWith('secret \r\n')])).stderr, /ends with a space/)
+  await admin.ok('user delete dave')
   const carol = cliAs({ username: 'carol', password: 'secret' })
   const allow = (rights) => admin.ok(`acl create --allow-principal User:carol ${rights}`)
   assert.doesNotMatch(await carol.ok('topic restore'), /^kept /m)
@@ -82,7 +84,7 @@ test('a restore needs ALTER on the cluster, DELETE on a topic that it replaces, 
   await carol.ok('topic delete kept --purge')
 })
 
-test('files and input from PowerShell work, and an advised command repeats the scope and the connection', async () => {
+test('files from PowerShell work, and an advised command repeats the scope and the connection', async () => {
   const utf16 = (text) => Buffer.from(`\ufeff${text}\n`.replaceAll('\n', '\r\n'), 'utf16le')
   const { username, password, ca } = cluster.admin
   const settings = [
@@ -95,10 +97,10 @@ test('files and input from PowerShell work, and an advised command repeats the s
   ]
   await admin.ok('topic create windows --replica-assignment 1:2')
   const produced = await runCli(['produce', 'windows', '-K:', '--command-config', fileWith(utf16(settings.join('\n')))], {
-    input: utf16('k:é\n \n'),
+    input: 'k:é\r\n \r\n',
   })
   assert.equal(produced.status, 0, produced.stderr)
-  await admin.ok('produce windows -K: --raw', { input: '\ufeffk:v' })
+  assert.match((await admin.run('produce windows -K:', { input: '\ufeffk:v' })).stderr, /Line 1 .* written unchanged/)
   assert.equal(await cliAs(cluster.admin, 'bootstrap.servers="overridden"').ok('consume windows -e -K: --raw'), 'k:é\n\ufeffk:v\n')
   await fails(admin, `group reset g --topic windows --to ${Date.now()} -y`, 64, /If you mean milliseconds since 1970/)
 

@@ -8,10 +8,11 @@ import { spawnBound, until } from './processes.mjs'
 
 /**
  * The process gets only `env` and PATH, and is killed after the test.
- * @param {import('node:test').TestContext} t @param {readonly string[]} args @param {{ cwd: string, env?: Record<string, string> }} options
+ * @param {import('node:test').TestContext} t @param {readonly string[]} args
+ * @param {{ cwd: string, env?: Record<string, string>, command?: string[] }} options
  */
-export function runServer(t, args, { cwd, env = {} }) {
-  const argv = [...programs.odradek.server('').slice(0, -1), ...args]
+export function runServer(t, args, { cwd, env = {}, command = programs.odradek.server('').slice(0, -1) }) {
+  const argv = [...command, ...args]
   const child = spawnBound(argv, { cwd, env: { PATH: process.env.PATH, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   let isRunning = true

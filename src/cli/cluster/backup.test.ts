@@ -34,9 +34,10 @@ function write(name: string, content: string | Buffer = ''): string {
 test('a passphrase is the same however it was saved', async () => {
   const phrase = 'correct h\u00f6rse'
   const texts = [phrase, `${phrase}\n`, `${phrase} \r\n\r\n`, `\ufeff${phrase}\r\n`, phrase.normalize('NFD'), phrase.replace(' ', '\u00a0')]
-  for (const content of [...texts, Buffer.from(`\ufeff${phrase}\r\n`, 'utf16le'), Buffer.from(phrase, 'latin1')])
+  for (const content of [...texts, Buffer.from(`\ufeff${phrase}\r\n`, 'utf16le')])
     assert.equal(await readPassphrase(open({ ODRADEK_BACKUP_PASSPHRASE: 'other' }), write('pass', content)), phrase)
   for (const text of texts) assert.equal(await readPassphrase(open({ ODRADEK_BACKUP_PASSPHRASE: text }), undefined), phrase)
+  await assert.rejects(readPassphrase(open(), write('pass', Buffer.from(phrase, 'latin1'))), /pass: line 1 .*save it as UTF-8/)
 })
 
 test('a passphrase that is empty or has several lines is refused', async () => {

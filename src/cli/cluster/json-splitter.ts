@@ -37,7 +37,7 @@ export class JsonSplitter {
       if (this.depth === 0) {
         this.lineNumber = lineNumber
         start = at
-        if (this.unit !== 'objects' && !'{[],/#\0\xff'.includes(char)) {
+        if (this.unit !== 'objects' && !'{[],/#'.includes(char)) {
           at = this.scalarEnd(text, at) - 1
           yield line.subarray(start, at + 1)
         } else this.onTopLevel(char)
@@ -81,7 +81,6 @@ export class JsonSplitter {
     if (char === '{' || isArrayValue) this.depth = 1
     else if (char === (this.isInArray ? ']' : '[')) this.isInArray = !this.isInArray
     else if (char === '/' || char === '#') throw new InvalidRecordError('JSON has no comments; remove the comment')
-    else if (char === '\0' || char === '\xff') throw new InvalidRecordError('the input mixes UTF-8 and UTF-16; save it as UTF-8')
     else if (char !== ',' && this.unit !== 'objects') throw new InvalidRecordError(`expected a JSON value, but found ${char}`)
     else if (char !== ',')
       throw new InvalidRecordError(

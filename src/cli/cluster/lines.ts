@@ -3,15 +3,17 @@ import { InvalidRecordError } from '../../client/records/topic-record.ts'
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 
-/** Splits a byte stream at LF or CRLF, without decoding it. */
+/** Splits a byte stream at LF or CRLF, without decoding it. In binary input, a CR is part of the line. */
 export class LineSplitter {
   /** The number of the line that was returned or refused last, from 1. */
   lineNumber = 0
   private readonly lineBytesMax: number
+  private readonly isBinary: boolean
   private parts: Buffer[] = []
   private partBytes = 0
 
-  constructor(lineBytesMax: number) {
+  constructor(lineBytesMax: number, { isBinary = false } = {}) {
+    this.isBinary = isBinary
     this.lineBytesMax = lineBytesMax
   }
 
@@ -22,7 +24,7 @@ export class LineSplitter {
       this.add(chunk.subarray(at, end))
       at = end + 1
       const line = this.takeLine()
-      yield line.at(-1) === carriageReturn ? line.subarray(0, -1) : line
+      yield !this.isBinary && line.at(-1) === carriageReturn ? line.subarray(0, -1) : line
     }
     if (at < chunk.length) this.add(chunk.subarray(at))
   }

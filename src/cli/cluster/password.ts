@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { decodeText } from '../../node/text-encoding.ts'
+import { decodeText } from '../../node/user-files.ts'
 import { type Context, usageError } from './context.ts'
 import { escapeText } from './output.ts'
 import { ask } from './prompt.ts'
@@ -11,7 +11,14 @@ const passwordBytesMax = 65_536
 export const passphraseVariable = 'ODRADEK_BACKUP_PASSPHRASE'
 
 /** A password is never an argument, because the process list and the shell's history would show it. */
-export async function readPassword({ terminal, signal }: Context, user: string, file: string | undefined): Promise<string> {
+export async function readPassword(context: Context, user: string, file: string | undefined): Promise<string> {
+  const password = await givenPassword(context, user, file)
+  // In cmd.exe, "echo secret > file" writes the space too.
+  if (password !== password.trim()) context.note(`The password of ${user} starts or ends with a space, which is kept as part of it.`)
+  return password
+}
+
+async function givenPassword({ terminal, signal }: Context, user: string, file: string | undefined): Promise<string> {
   if (file !== undefined && file !== '-') return readLine('password', createReadStream(file), file, signal)
   if (terminal.stdin.isTTY !== true) return readLine('password', terminal.stdin, 'standard input', signal)
   const password = await ask(terminal, `Password for ${escapeText(user)}: `, { signal, isSecret: true })
@@ -32,7 +39,7 @@ export async function readPassphrase({ terminal, signal }: Context, file: string
   return passphrase
 }
 
-/** Removes only a byte order mark and the final line breaks. */
+/** Removes only a byte order mark, the line break and the blank lines after it. */
 async function readLine(subject: string, stream: Readable, source: string, signal: AbortSignal): Promise<string> {
   let bytes = Buffer.alloc(0)
   try {
@@ -44,7 +51,7 @@ async function readLine(subject: string, stream: Readable, source: string, signa
     if (signal.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
     throw usageError(`Cannot read the ${subject} from ${source}: ${messageOf(error)}.`)
   }
-  const [password = '', ...others] = decodeText(source, bytes).split(/[\r\n]/)
-  if (password === '' || others.some((it) => it !== '')) throw usageError(`Expected the ${subject} as the only line of ${source}.`)
+  const [password = '', ...others] = decodeText(source, bytes).split('\n')
+  if (password === '' || others.some((it) => it.trim() !== '')) throw usageError(`Expected the ${subject} as the only line of ${source}.`)
   return password
 }

@@ -3,8 +3,7 @@ import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { TopicWriter, RecordRefusedError } from '../../client/records/topic-writer.ts'
 import { InvalidRecordError, type RecordToProduce } from '../../client/records/topic-record.ts'
-import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
-import { toByteEncodedStream } from '../../node/text-encoding.ts'
+import { exitCodes } from '../../node/exit-codes.ts'
 import type { Codec } from '../../protocol/records/batch-header.ts'
 import { CommandError, type Context } from './context.ts'
 import { counted } from './output.ts'
@@ -37,17 +36,13 @@ export async function produce(context: Context, topic: string, flags: ProduceFla
   }
   if (terminal.stdin.isTTY === true) context.note('Type one record per line, and end with Ctrl-D.')
 
-  const onUtf16 = (): void => {
-    if (flags.input === 'text') context.note('The input is UTF-16, and is converted to UTF-8. Pass --raw to keep its bytes.')
-  }
-  const chunks: AsyncIterable<Buffer> = flags.raw === true ? terminal.stdin : toByteEncodedStream('standard input', terminal.stdin, onUtf16)
   const append = async (records: Iterable<RecordToProduce>): Promise<void> => {
     if (encoder === null) for (const record of records) producer.append(record, reader.lineNumber)
     else await appendEncoded(producer, encoder, reader, records)
   }
   let failure: unknown = null
   try {
-    for await (const chunk of chunks) {
+    for await (const chunk of terminal.stdin as AsyncIterable<Buffer>) {
       await append(reader.push(chunk))
       await producer.send()
       if (terminal.stderr.isTTY === true && terminal.stdin.isTTY !== true)
@@ -105,7 +100,7 @@ async function appendEncoded(
 function describeFailure(failure: unknown, lineNumber: number): string {
   if (failure instanceof InvalidRecordError) return `Invalid input on line ${lineNumber}: ${failure.message}.`
   if (failure instanceof RecordRefusedError) return `The broker refused line ${failure.recordId}. ${failure.message}`
-  if (failure instanceof AdminError || failure instanceof CommandError || failure instanceof StartProblem) return failure.message
+  if (failure instanceof AdminError || failure instanceof CommandError) return failure.message
   return `Cannot produce: ${messageOf(failure)}.`
 }
 

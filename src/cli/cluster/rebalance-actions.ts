@@ -20,7 +20,7 @@ import { type Finished, Mover, type Progress } from '../../admin/rebalance/mover
 import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
 import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
-import { decodeText } from '../../node/text-encoding.ts'
+import { decodeText } from '../../node/user-files.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 

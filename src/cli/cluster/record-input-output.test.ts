@@ -51,8 +51,22 @@ test('JSON records may be indented or in an array, and a broken one is named by 
   assert.match(eventsOf('json', '[{"value":1},'), /^1\|1: .*array is not closed$/)
 })
 
+test('JSON in UTF-16 is refused', () => {
+  for (const mark of ['', '\ufeff'])
+    assert.match(eventsOf('json', Buffer.from(`${mark}{"value":1}\r\n`, 'utf16le').toString('latin1')), /^1: .*save it as UTF-8$/)
+})
+
+test('the bytes of a line pass unchanged, and with --raw also a final CR', () => {
+  const valuesOf = (hex: string, raw: boolean): (string | undefined)[] =>
+    [...new RecordReader({ input: 'text', header: [], raw }, () => {}).push(Buffer.from(hex, 'hex'))].map((it) => it.value?.toString('hex'))
+  for (const raw of [false, true]) {
+    for (const line of ['efbbbf61', 'fffe6100', '61006200', 'e9']) assert.deepEqual(valuesOf(`${line}0a`, raw), [line])
+    assert.deepEqual(valuesOf('610d0a', raw), [raw ? '610d' : '61'])
+  }
+})
+
 test('input that is probably not meant as it reads gets one warning', () => {
-  assert.match(eventsOf('text', 'a\n\xe9\n\xe9'), /^a\|Line 2 is not valid UTF-8[^|]*\|.\|.$/)
-  assert.match(eventsOf('text', 'a\rb\r'), /carriage return/)
+  assert.match(eventsOf('text', 'a\n\xe9\n\xe9'), /^a\|Line 2 is not plain UTF-8 text[^|]*\|.\|.$/)
+  for (const text of ['a\rb\r', 'a\0', '\xef\xbb\xbfa']) assert.match(eventsOf('text', text), /^Line 1 is not plain UTF-8 text/)
   assert.match(eventsOf('json', '{"value":1,"timestamp":1769860800}'), /looks like seconds/)
 })

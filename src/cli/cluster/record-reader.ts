@@ -3,7 +3,6 @@ import { likelyEpochUnit } from '../../admin/arguments/positions.ts'
 import type { FieldName } from '../../client/records/decoded-record.ts'
 import { parseJsonRecord } from '../../admin/records/record-json.ts'
 import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../client/records/topic-record.ts'
-import { withoutByteOrderMark } from '../../node/text-encoding.ts'
 import { usageError } from './context.ts'
 import { JsonSplitter } from './json-splitter.ts'
 import { LineSplitter } from './lines.ts'
@@ -20,6 +19,7 @@ export interface InputFlags {
 }
 
 const lineBytesMax = 128 * 1024 * 1024
+const byteOrderMark = Buffer.from('\ufeff')
 
 /** Turns the input of `produce` into records. Its generators throw InvalidRecordError. */
 export class RecordReader {
@@ -28,7 +28,7 @@ export class RecordReader {
   private readonly key: Buffer | null
   private readonly separator: Buffer | null
   private readonly headers: readonly RawHeader[]
-  private readonly lines = new LineSplitter(lineBytesMax)
+  private readonly lines: LineSplitter
   /** Null if each line is a record. */
   private json: JsonSplitter | null
   private isInJson = false
@@ -40,6 +40,7 @@ export class RecordReader {
     if (input === 'json' && keySeparator !== undefined) throw usageError('--key-separator cannot be used with --input json.')
     if (input !== 'json' && flags.keepPartition === true) throw usageError('--keep-partition needs --input json.')
     this.flags = flags
+    this.lines = new LineSplitter(lineBytesMax, { isBinary: flags.raw })
     this.json = input === 'json' ? new JsonSplitter(lineBytesMax) : null
     this.key = key === undefined ? null : Buffer.from(key)
     this.separator = keySeparator === undefined ? null : Buffer.from(keySeparator)
@@ -77,9 +78,11 @@ export class RecordReader {
         if (record !== null) yield record
         continue
       }
-      this.isInJson = true
+      if (line.includes(0x00)) throw new InvalidRecordError('the input is not UTF-8 text; save it as UTF-8')
       // Each of several concatenated files may have a byte order mark.
-      for (const value of this.json.push(withoutByteOrderMark(line), this.lines.lineNumber))
+      const json = startsWithMark(line) ? line.subarray(byteOrderMark.length) : line
+      this.isInJson = true
+      for (const value of this.json.push(json, this.lines.lineNumber))
         yield flags.input === 'json' ? this.fromJson(value) : { key, value, headers, partition: flags.partition }
       this.isInJson = false
     }
@@ -89,8 +92,10 @@ export class RecordReader {
   private fromText(line: Buffer): RecordToProduce | null {
     const { key, separator, headers } = this
     const { partition, keySeparator } = this.flags
-    const problem = this.warn === null ? null : encodingProblem(line)
-    if (problem !== null) this.warnOnce(`${problem}. Its bytes are written unchanged. Save text as UTF-8, or pass --raw for binary data.`)
+    if (this.warn !== null && !isPlainText(line))
+      this.warnOnce(
+        'is not plain UTF-8 text, and is written unchanged. Save text as UTF-8 without a byte order mark, with LF or CRLF line ends, or pass --raw for binary data.',
+      )
     if (this.toEncode.includes('value') && isBlank(line)) return null
     if (separator === null) return { key, value: line, headers, partition }
     const at = line.indexOf(separator)
@@ -127,11 +132,12 @@ function isBlank(line: Buffer): boolean {
   return line.every((byte) => byte === 0x20 || byte === 0x09)
 }
 
-function encodingProblem(line: Buffer): string | null {
-  if (line.includes(0x00)) return 'contains NUL bytes, as UTF-16 does'
-  if (line.includes(0x0d)) return 'contains a carriage return, but only LF and CRLF end a line'
-  if (withoutByteOrderMark(line) !== line) return 'starts with a byte order mark'
-  return isUtf8(line) ? null : 'is not valid UTF-8'
+function isPlainText(line: Buffer): boolean {
+  return isUtf8(line) && !line.includes(0x00) && !line.includes(0x0d) && !startsWithMark(line)
+}
+
+function startsWithMark(line: Buffer): boolean {
+  return byteOrderMark.every((byte, at) => line[at] === byte)
 }
 
 function parseHeader(text: string): RawHeader {

@@ -28,7 +28,7 @@ export function addRecordCommands(program: Command, run: Run): void {
         .choices(['text', 'json'])
         .default('text'),
     )
-    .option('--raw', 'keep a byte order mark, and do not convert UTF-16 to UTF-8')
+    .option('--raw', 'binary input: only LF ends a line, and no warning or schema applies')
     .option('-k, --key <key>', 'key of the records')
     .addOption(
       new Option('-K, --key-separator <text>', 'split each line into key and value at this text; \\t is a tab')

@@ -11,7 +11,7 @@ import { SchemaRegistry } from '../../admin/schema-registry/schema-registry.ts'
 import { clusterTransport, urlTransport } from '../../client/registry/transports.ts'
 import { registrySettings } from '../../config/schema-registry-settings.ts'
 import { systemHttp } from '../../node/system/http.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { decodeText, readUserText } from '../../node/user-files.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 
 export interface RegistryFlags {
@@ -57,7 +57,7 @@ export function parseSubject(text: string): [subject: string, version: number | 
 }
 
 export function readSchemaFile(path: string): SchemaFile {
-  return { name: path, text: decodeText(path, readUserFile(path, `the schema file ${path}`)) }
+  return { name: path, text: readUserText(path, `the schema file ${path}`) }
 }
 
 export async function readSchemaInput({ terminal }: Context): Promise<SchemaFile> {

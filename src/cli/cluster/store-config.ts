@@ -1,7 +1,7 @@
 import { pathToFileURL } from 'node:url'
 import type { ObjectStoreSettings } from '../../base/object-store.ts'
 import { brokerKey } from '../../config/layers.ts'
-import { withoutLookAlikes } from '../../config/look-alikes.ts'
+import { asIntended } from '../../config/stray-characters.ts'
 import { hideMisplacedSecrets } from '../../config/misplaced-secrets.ts'
 import { objectStoreProblems, objectStoreSettings } from '../../config/object-store-settings.ts'
 import type { ConfigProblem, PropertyEntry } from '../../config/primitives.ts'
@@ -62,7 +62,7 @@ function urlOf(location: string): string {
 function misspelling({ name, line }: PropertyEntry): ConfigProblem[] {
   if (brokerKey(name) !== undefined) return []
   const intended = intendedKey(name)
-  if (!(intended ?? withoutLookAlikes(name)).includes(keyPrefix)) return []
+  if (!(intended ?? asIntended(name)).includes(keyPrefix)) return []
   const remedy = intended === undefined ? 'check its spelling, and retype the line in ASCII' : `the closest is ${intended}`
   return [{ line, name: 'the key', message: `is not a known configuration; ${remedy}` }]
 }

@@ -9,7 +9,7 @@ import { bytesOf, decode, FormatError, oid, sequence, Tag, universal } from '../
 import { encodedSubjectOf } from '../../node/tls/distinguished-name.ts'
 import { isPem, readPem } from '../../node/tls/pem.ts'
 import { type StoreContents, WrongPasswordError } from '../../node/tls/store-contents.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { decodeLeniently, readUserFile, readUserText } from '../../node/user-files.ts'
 import type { CaFlags } from './certificate-options.ts'
 import type { ClusterDescription, NodeDescription } from './description.ts'
 
@@ -179,7 +179,7 @@ export function readCertificates(path: string): readonly X509Certificate[] {
 function readKey(path: string, passwordFile: string | null): KeyObject {
   const [key] = readPemFile(path, "the CA's key").keys
   if (key === undefined) throw usageProblem(`${path} holds no private key.`)
-  const password = passwordFile === null ? '' : decodeText(passwordFile, readUserFile(passwordFile, "the password of the CA's key"))
+  const password = passwordFile === null ? '' : readUserText(passwordFile, "the password of the CA's key")
   try {
     return key(password.replace(/\n+$/, ''))
   } catch (error) {
@@ -194,8 +194,8 @@ function readKey(path: string, passwordFile: string | null): KeyObject {
 }
 
 function readPemFile(path: string, subject: string): StoreContents {
-  const text = decodeText(path, readUserFile(path, subject))
-  if (!isPem(Buffer.from(text))) throw usageProblem(`${path} is not a PEM file. Convert it with openssl.`)
+  const text = decodeLeniently(readUserFile(path, subject))
+  if (!isPem(text)) throw usageProblem(`${path} is not a PEM file. Convert it with openssl, or save it as UTF-8.`)
   try {
     return readPem(text)
   } catch (error) {

@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import * as v from 'valibot'
 import { addressOf, canonicalIpv6 } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { readUserText } from '../../node/user-files.ts'
 import { parseJson, strictObject } from './json-file.ts'
 
 const hostNameCharsMax = 253
@@ -120,7 +120,7 @@ export function parseManifest(path: string, text: string): Manifest {
 }
 
 export function readJson<T>(path: string, schema: v.GenericSchema<unknown, T>, subject: string): T {
-  return parseJson(path, decodeText(path, readUserFile(path, subject)), schema)
+  return parseJson(path, readUserText(path, subject), schema)
 }
 
 export function jsonText(value: object): string {

@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { decodeText } from '../../node/text-encoding.ts'
+import { decodeText } from '../../node/user-files.ts'
 
 /** File contents by name. */
 export type Folder = Readonly<Record<string, string | Buffer>>

@@ -14,7 +14,7 @@ import { readProperties } from '../../node/properties-file.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { checkMounted, formatStorage } from '../../node/storage-format.ts'
 import { systemPorts } from '../../node/system/ports.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { readUserText } from '../../node/user-files.ts'
 import type { Terminal } from '../cluster/terminal.ts'
 import { advertisedNameProblems } from './advertised-names.ts'
 import { jsonText, type Manifest, readManifest } from './description.ts'
@@ -192,7 +192,7 @@ async function planOf(folder: string, prefix: string, flags: InstallFlags): Prom
   // In a git checkout, "tls renew" writes folders without a configuration.
   const hasOnlyKeys = installed?.directoryId === manifest.directoryId && !existsSync(join(folder, configName))
   const source = hasOnlyKeys ? file : join(folder, configName)
-  const text = decodeText(source, readUserFile(source, 'the configuration'))
+  const text = readUserText(source, 'the configuration')
   await checkFolder(folder, source, text)
   const installation = { folder, manifest, prefix, target, file, source, text }
   const problem =
@@ -267,7 +267,7 @@ function installedDirectories(file: string): readonly string[] {
 }
 
 function settingsUpdate(file: string, applied: string | null, wanted: string, isConfirmed: boolean): SettingsUpdate {
-  const installed = decodeText(file, readUserFile(file, 'the configuration'))
+  const installed = readUserText(file, 'the configuration')
   const { pending, edits } = compareSettings(applied, installed, wanted)
   const kept = differenceLines('These settings were edited on this host, and stay:', edits)
   if (pending.length === 0) return { files: { [appliedName]: wanted }, lines: kept }

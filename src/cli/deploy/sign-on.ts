@@ -10,7 +10,7 @@ import type { ConfigLayer } from '../../config/primitives.ts'
 import { signOnKeys } from '../../config/tables/sign-on.ts'
 import { groupPrefix } from '../../network/security/principal.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { readUserText } from '../../node/user-files.ts'
 import { certificatesText, readCertificates } from './authority.ts'
 import type { SignOnFlags } from './sign-on-options.ts'
 
@@ -93,7 +93,7 @@ function secretChanges(path: string | undefined, nodes: readonly ConfigLayer[], 
   if (path === undefined && hasSecret && !isSameIssuer)
     throw usageProblem('Brokers would send the present client secret to the new issuer. Pass --oidc-client-secret-file, with "" for none.')
   if (path === undefined || path === '') return { set: [], unset: path === '' && hasSecret ? [keys.clientSecret] : [] }
-  const secret = decodeText(path, readUserFile(path, 'the client secret')).trim()
+  const secret = readUserText(path, 'the client secret').trim()
   if (secret === '' || /[\r\n]/.test(secret)) throw usageProblem(`Expected the client secret as the only line of ${path}.`)
   return { set: [`${keys.clientSecret}=${secret}`], unset: [] }
 }

@@ -8,7 +8,7 @@ import type { ConfigLayer } from '../../config/primitives.ts'
 import type { AdminClientOptions } from '../../network/client/admin-client.ts'
 import { readClientProperties } from '../../node/client-properties.ts'
 import { StartProblem } from '../../node/exit-codes.ts'
-import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { decodeLeniently, readUserFile } from '../../node/user-files.ts'
 import { check } from '../arguments/library-checks.ts'
 import { checkFunction, checkSignal } from './arguments.ts'
 
@@ -76,7 +76,7 @@ function securityOf(
   if (other !== undefined) throw check.error(`options.config takes security.protocol, ssl.* and sasl.*, but not ${other.name}.`)
   // Otherwise, TLS settings would silently give a plaintext connection.
   if (entries.length > 0 && !('security.protocol' in config)) throw check.error('options.config needs security.protocol.')
-  const javaEntries = withJavaNames(entries, ({ name, value }) => decodeText(value, readUserFile(value, name)))
+  const javaEntries = withJavaNames(entries, ({ name, value }) => decodeLeniently(readUserFile(value, name)))
   const parsed = parseClientProperties(javaEntries, undefined, getToken)
   if ('security' in parsed) return parsed.security
   throw check.error([...parsed.problems.map((it) => `options.config: ${it.name} ${it.message}.`), ...ignored].join(' '))

@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
 import { type HttpRequest, type HttpResponse, NetworkError } from '../../base/ports.ts'
 import type { TlsSettings } from '../../base/tls-settings.ts'
-import { toByteEncoding } from '../text-encoding.ts'
+import { decodeLeniently } from '../user-files.ts'
 import { clearTimeout, setTimeout, wallNow } from './real-timers.ts'
 
 /** Implements `Http.fetch`. Requests are rare, so each has its own connection. */
@@ -71,5 +71,5 @@ async function readBody(stream: Readable, { responseBytesMax }: HttpRequest): Pr
     if (bytes > responseBytesMax) throw new NetworkError('EMSGSIZE', `the response is larger than ${responseBytesMax} bytes`)
     chunks.push(chunk)
   }
-  return toByteEncoding('the content', Buffer.concat(chunks)).toString('utf8')
+  return decodeLeniently(Buffer.concat(chunks))
 }

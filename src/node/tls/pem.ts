@@ -9,8 +9,8 @@ const blockPattern = /^([A-Z0-9 ]+)-----([^]*?)-----END \1-----/
 /** The headers of a key in OpenSSL's traditional encrypted format. */
 const encryptionHeaders = /^\s*Proc-Type:\s*4,ENCRYPTED\s*DEK-Info:\s*(AES-\d+-CBC,[0-9A-F]{32}|DES-EDE3-CBC,[0-9A-F]{16})/
 
-export function isPem(bytes: Buffer): boolean {
-  return bytes.includes(begin)
+export function isPem(text: string): boolean {
+  return text.includes(begin)
 }
 
 /** Reads certificates and private keys, in any order, and ignores other text. @throws FormatError */

@@ -3,8 +3,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { type InlineStore, type Setting, type StoreFile, TlsSettingError } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
-import { StartProblem } from '../exit-codes.ts'
-import { toByteEncoding } from '../text-encoding.ts'
+import { decodeLeniently } from '../user-files.ts'
 import { chainOf, expiryOf, validityProblem } from './certificates.ts'
 import { FormatError } from './der.ts'
 import { isJks, readJks } from './jks.ts'
@@ -112,31 +111,29 @@ function contentsOf(store: Store): StoreContents {
 function contentsOfFile({ type, location, password }: StoreFile): StoreContents {
   const path = shownPath(location)
   const bytes = readFile(location)
-  const actual = isJks(bytes) ? 'JKS' : isPkcs12(bytes) ? 'PKCS12' : isPem(bytes) ? 'PEM' : null
+  const text = decodeLeniently(bytes)
+  const actual = isJks(bytes) ? 'JKS' : isPkcs12(bytes) ? 'PKCS12' : isPem(text) ? 'PEM' : null
   if (actual === null) {
     const problem = bytes.subarray(0, 4).equals(jceksMagic)
       ? 'is a JCEKS file, which is not supported; convert it with keytool -importkeystore -deststoretype PKCS12'
-      : `is ${bytes.length === 0 ? 'empty' : `not a ${type.value} file`}; correct the path or the file`
+      : `is ${bytes.length === 0 ? 'empty' : `not a ${type.value} file`}; correct the path or the file${type.value === 'PEM' ? ', or save it as UTF-8' : ''}`
     throw new TlsSettingError(location, `${path} ${problem}`)
   }
   if ((actual === 'PEM') !== (type.value === 'PEM')) {
     throw new TlsSettingError(type, `is ${type.value}, but ${path} is a ${actual} file; set it to ${actual}`)
   }
-  const read = (): StoreContents =>
-    actual === 'PEM' ? readPem(bytes.toString('latin1')) : (actual === 'JKS' ? readJks : readPkcs12)(bytes, password.value)
+  const read = (): StoreContents => (actual === 'PEM' ? readPem(text) : (actual === 'JKS' ? readJks : readPkcs12)(bytes, password.value))
   return attempt(read, location, path, password)
 }
 
-/** PEM text may be UTF-16. No binary store starts like UTF-16, so those are unchanged. */
 function readFile(location: Setting<string>): Buffer {
   if (location.value.includes('-----BEGIN')) throw new TlsSettingError(location, 'is PEM text, but must be the path of a file')
   let problem
   try {
     const stats = statSync(location.value)
-    if (stats.isFile() && stats.size <= storeBytesMax) return toByteEncoding(shownPath(location), readFileSync(location.value))
+    if (stats.isFile() && stats.size <= storeBytesMax) return readFileSync(location.value)
     problem = stats.isFile() ? `it is larger than ${storeBytesMax} bytes` : 'it is not a regular file'
   } catch (error) {
-    if (error instanceof StartProblem) throw new TlsSettingError(location, error.message.replace(/\.$/, ''))
     problem = error instanceof Error && 'code' in error ? String(error.code) : String(error)
   }
   throw new TlsSettingError(location, `${shownPath(location)} cannot be read (${problem}); correct the path or the file's permissions`)

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { messageOf } from '../../../base/log-text.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { groupPrefix } from '../../../network/security/principal.ts'
-import { decodeText } from '../../../node/text-encoding.ts'
+import { decodeText } from '../../../node/user-files.ts'
 import { isValidTopicName, topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { type AclBinding, bindingsOf } from '../../acl-bindings.ts'
 import { deliveryDelayKey, queueKeys } from '../../queues/queue.ts'
@@ -283,11 +283,11 @@ function readPassword(problems: Problems, user: string, { env, file = '' }: v.In
   let cause = env === undefined ? `the file ${file} is empty` : `the variable ${env} is empty or not set`
   try {
     const text = env === undefined ? decodeText(file, deps.readFile?.(file) ?? Buffer.alloc(0)) : deps.env?.[env]
-    const password = text?.replace(/[\r\n]+$/, '') ?? ''
+    const password = text?.replace(/[\r\n]\s*$/, '') ?? ''
     if (password.includes('\n')) cause = `${env ?? file} has several lines`
     else if (password !== '') return password
   } catch (error) {
-    cause = messageOf(error)
+    cause = messageOf(error).replace(/\.$/, '')
   }
   return problems.fail([], `Cannot read the password of user ${user}: ${cause}.`)
 }

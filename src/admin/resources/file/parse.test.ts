@@ -109,7 +109,7 @@ const setting = (line: string): string => `topics:\n  a:\n    config:\n      ${l
 const doubling = Array.from({ length: 20 }, (_, at) => `x-${at + 1}: &a${at + 1} [*a${at}, *a${at}]`).join('\n')
 const refusals: Record<string, [string | Buffer, RegExp]> = {
   'an empty file': ['# nothing\n', /is empty/],
-  'UTF-32': [Buffer.from('fffe0000', 'hex'), /Save it as UTF-8/],
+  'UTF-32': [Buffer.from('fffe0000', 'hex'), /save it as UTF-8/],
   'a Markdown fence': ['```yaml\ntopics: [a]\n```', /f:1: .*Markdown fence/],
   'a comment in JSON': ['{\n  // note\n  "topics": []\n}', /f:2: .*starts with #/],
   'a tab': ['topics:\n\ta: {}', /f:2: .*not tabs/],
@@ -186,7 +186,7 @@ test('a password is read on demand, from a variable or beside the file', async (
   writeFileSync(path, 'users: { a: { password: { file: a.txt } }, b: { password: { env: B } }, c: { password: { env: C } } }')
   const { users: [a, b, c] = [] } = await loadResources(path, { B: 'b', C: '' })
   assert.throws(() => a?.password?.(), /r\.yaml:1: Cannot read the password of user a/)
-  writeFileSync(join(directory, 'a.txt'), '\ufeffa \r\n')
+  writeFileSync(join(directory, 'a.txt'), '\ufeffa \r\n  \r\n')
   assert.deepEqual([a?.password?.(), b?.password?.()], ['a ', 'b'])
   assert.throws(() => c?.password?.(), /C is empty or not set/)
   writeFileSync(join(directory, 'a.txt'), 'a\nb\n')

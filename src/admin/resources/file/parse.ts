@@ -1,7 +1,7 @@
 // Reads a YAML or JSON resource file. Each scalar but `null` stays text, so `no`, `007` and a 64-bit number keep their meaning.
 import { type Document, type ErrorCode, isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml'
 import { messageOf } from '../../../base/log-text.ts'
-import { decodeText } from '../../../node/text-encoding.ts'
+import { decodeText } from '../../../node/user-files.ts'
 import type { Resources } from '../declared.ts'
 import { checkDocuments, type FileDeps, type ResourceDocument } from './check.ts'
 import { type Path, Problems } from './problems.ts'

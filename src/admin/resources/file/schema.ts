@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { suggestion } from '../../../base/spelling.ts'
 import { longDurationMsMax, ranges, readDuration, readInteger, readRate, Refusal } from '../../../client/arguments/values.ts'
-import { describeCharacter, firstLookAlike, withoutLookAlikes } from '../../../config/look-alikes.ts'
+import { describeCharacter, firstStrayCharacter, strayCharacters } from '../../../config/stray-characters.ts'
 import { rateLimitRanges } from '../../../config/queue-rate-limit.ts'
 import { aclNames } from '../../acl-bindings.ts'
 
@@ -94,7 +94,7 @@ export const text = v.pipe(
 )
 /** A name in another script may have that script's punctuation. */
 const strayCharacter = (it: string): string | undefined =>
-  /^[‘“„]/.exec(it)?.[0] ?? (/^[ -~]*$/.test(withoutLookAlikes(it)) ? firstLookAlike(it) : undefined)
+  /^[‘“„]/.exec(it)?.[0] ?? (/^[ -~]*$/.test(it.replaceAll(strayCharacters, '')) ? firstStrayCharacter(it) : undefined)
 export const name = v.pipe(
   text,
   v.nonEmpty('The name is empty.'),
