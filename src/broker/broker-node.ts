@@ -6,6 +6,7 @@ import type { Millis, Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { RecentChanges } from '../metadata/recent-changes.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import { INCOMPLETE_DISK_EPOCH } from '../metadata/incarnation.ts'
 import { conflictSeenBy, type MetadataConflict } from '../metadata/timeline.ts'
 import type { Authorizer } from '../network/security/acls/authorizer.ts'
 import type { SaslListener } from '../network/server/sasl-listener.ts'
@@ -18,7 +19,7 @@ import type { LoginStore } from './logins/login-store.ts'
 import type { MetadataView } from './metadata/metadata-view.ts'
 import { collectBroker } from './metrics/collect-broker.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
-import { verifyPreviousRun, withFlushClaim } from './replicas/previous-run.ts'
+import { verifyPreviousRun } from './replicas/previous-run.ts'
 import type { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import type { SchemaRegistryService } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
@@ -68,8 +69,8 @@ export class BrokerNode {
       parts.logins,
     )
     const { ports, directories } = parts.context
-    const verified = verifyPreviousRun(ports, directories, await parts.logDirs.load())
-    const { previousBrokerEpoch, incarnationId, flushClaim } = await withFlushClaim(verified, parts.replicas.flushClaim, directories)
+    const { previousBrokerEpoch, incarnationId } = verifyPreviousRun(ports, directories, await parts.logDirs.load())
+    const flushClaim = await parts.replicas.flushClaim.load(incarnationId, previousBrokerEpoch === INCOMPLETE_DISK_EPOCH)
     this.tiering = await parts.createTiering()
     // Starts `replicas` as soon as the metadata has caught up.
     await parts.metadata.start(previousBrokerEpoch, incarnationId, flushClaim)

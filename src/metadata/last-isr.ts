@@ -9,7 +9,7 @@ import { array, bool, type Tagged } from '../protocol/schema.ts'
 export interface LastIsr {
   /** The replicas that have every committed record, unless their disk has lost fsynced data. */
   readonly complete: readonly NodeId[]
-  /** Like `complete`, without proof: they left an ISR whose leader sent no further heartbeat, or cannot show that they fsynced. */
+  /** Like `complete`, without proof: they left an ISR whose leader sent no further heartbeat. */
   readonly presumed: readonly NodeId[]
   /** The last ISR member may have lost data. Set only in a metadata version without a last known ELR. */
   readonly isInDoubt: boolean

@@ -28,7 +28,7 @@ export const logEndsField = new PrivateField('LogEnds', {
     highestEpoch: int32('0+'),
     /** The log is corrupt, or is an unfinished replacement of another one. */
     isDamaged: bool('0+', { default: false, tag: 0 }),
-    /** The broker's `min.insync.replicas` for the topic; -1 from an earlier release. */
+    /** The broker's `min.insync.replicas` for the topic. */
     minIsr: int32('0+', { default: -1, tag: 1 }),
   }),
 })

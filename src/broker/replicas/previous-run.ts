@@ -1,9 +1,9 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
-import { NO_OFFSET, type Offset, type Uuid } from '../../base/units.ts'
+import type { Offset, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { INCOMPLETE_DISK_EPOCH, randomPartOf, saltedLineage } from '../../metadata/incarnation.ts'
-import { flushClaimFileName, type FlushClaimKeeper } from './flush-claim.ts'
+import { flushClaimFileName } from './flush-claim.ts'
 
 /** The evidence from which the controller concludes whether this broker still has all its records (decision 0013). */
 export interface PreviousRun {
@@ -13,7 +13,7 @@ export interface PreviousRun {
 
 type Deps = Pick<Ports, 'disk' | 'entropy' | 'log'>
 
-/** The content of `.odradek_start`, which each start writes to each log directory. Kafka and earlier releases ignore the file. */
+/** The content of `.odradek_start`, which each start writes to each log directory. Kafka ignores the file. */
 interface Start {
   /** The epoch that the shutdown markers named. */
   readonly previousBrokerEpoch: Offset
@@ -53,14 +53,6 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
     )
   if (isIncomplete) return { previousBrokerEpoch: INCOMPLETE_DISK_EPOCH, incarnationId: entropy.uuid() }
   return { previousBrokerEpoch, incarnationId: saltedLineage(claimed.incarnationId, salt) }
-}
-
-/** After a power loss, the controller of an earlier release trusts the topic's setting. A broker without a claim prevents that by its epoch. */
-export async function withFlushClaim(run: PreviousRun, keeper: Pick<FlushClaimKeeper, 'load'>, directories: readonly LogDirectory[]) {
-  const flushClaim = await keeper.load(run.incarnationId, run.previousBrokerEpoch === INCOMPLETE_DISK_EPOCH)
-  const isUnproven =
-    run.previousBrokerEpoch === NO_OFFSET && flushClaim.incarnationIds.length === 0 && directories.some((it) => it.logs.size > 0)
-  return { ...run, previousBrokerEpoch: isUnproven ? INCOMPLETE_DISK_EPOCH : run.previousBrokerEpoch, flushClaim }
 }
 
 /** After a clean shutdown, the marker's epoch shows whether a copy is current. */

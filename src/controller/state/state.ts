@@ -186,11 +186,6 @@ export function uncleanElectionAllowed(state: ControllerState, topic: TopicImage
   return topicRules(state, topic).uncleanElection
 }
 
-export function isDurable(state: ControllerState, topicId: Uuid): boolean {
-  const topic = state.image.topics.byId(topicId)
-  return topic !== undefined && topicRules(state, topic).durable
-}
-
 export function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
   const known = state.topicRules.get(name)
   if (known !== undefined) return known

@@ -62,7 +62,7 @@ export class ElectionChecker {
   /** How long the partition may stay without a leader if nothing else fails, apart from the time for reports. Null if there is no limit. */
   documentedWaitMs(partition: PartitionImage): Millis | null {
     if (!this.options.isRecoveryEnabled) return null
-    const back = this.brokers.filter((it) => it.isRunning && it.release !== 'no-reports')
+    const back = this.brokers.filter((it) => it.isRunning && !it.runsKafka)
     const readable = back.filter((it) => !it.isUnreadable)
     const hasOriginalDisks = this.brokers.every((it) => it.hasDirectoryOf(partition))
     if (readable.length === this.brokers.length && hasOriginalDisks) return 0
@@ -87,8 +87,7 @@ export class ElectionChecker {
 
   private checkDeletions(leader: ModelledBroker, before: PartitionImage): void {
     const wasCompared = before.leader === NO_NODE && hasReported(leader, before)
-    const canDelete = leader.isRunning && leader.release === 'current'
-    if (!wasCompared || !canDelete) return
+    if (!wasCompared || !leader.isRunning) return
     for (const other of this.brokers) {
       if (!hasReported(other, before) || !isIntact(other, before)) continue
       const hasKept = other.log.hasRaisedEpoch || leader.log.startOffset >= other.log.startOffset

@@ -4,14 +4,12 @@ import { NO_NODE, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../b
 import { INCOMPLETE_DISK_EPOCH } from '../../metadata/incarnation.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
 import { directoryOf, type PartitionImage } from '../../metadata/partition-image.ts'
-import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
+import { ELR_VERSION, KRAFT_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { flushClaimField, type LogEnd, logEndsField, logEndsRequestField, type RequestedLogs } from '../../protocol/log-end-fields.ts'
 import { ModelledLog } from './modelled-log.ts'
+import type { ElectionOptions } from './options.ts'
 import { clusterId, type SimulatedController } from './simulated-controller.ts'
-
-/** `no-claims` reports its log, but sends no flush claim and deletes nothing on request. `no-reports` does none of the three. */
-export type Release = 'current' | 'no-claims' | 'no-reports'
 
 /** What a starting broker knows about its data. */
 export type Start = 'kept-data' | 'lost-power' | 'found-damage'
@@ -20,11 +18,13 @@ const features = [
   { name: METADATA_VERSION, minSupportedVersion: 7, maxSupportedVersion: METADATA_VERSION_LATEST },
   { name: ELR_VERSION, minSupportedVersion: 0, maxSupportedVersion: 1 },
 ]
+const kafkaFeatures = [...features, { name: KRAFT_VERSION, minSupportedVersion: 0, maxSupportedVersion: 1 }]
 
 /** A broker with one replica, reduced to what it says to the controller. */
 export class ModelledBroker {
   readonly id: NodeId
-  release: Release = 'current'
+  /** Kafka sends no flush claim, does not report its log, and finds no damage at its start. */
+  runsKafka = false
   log = new ModelledLog()
   isRunning = false
   /** Set while the broker is stopped. The disk suffers when it starts again. */
@@ -39,11 +39,11 @@ export class ModelledBroker {
   private requested: RequestedLogs | null = null
   private readonly controller: SimulatedController
   private readonly random: Prng
-  private readonly isDurable: boolean
+  private readonly options: ElectionOptions
 
-  constructor(id: NodeId, isDurable: boolean, controller: SimulatedController, random: Prng) {
+  constructor(id: NodeId, options: ElectionOptions, controller: SimulatedController, random: Prng) {
     this.id = id
-    this.isDurable = isDurable
+    this.options = options
     this.controller = controller
     this.random = random
     this.directory = random.uuid()
@@ -66,10 +66,10 @@ export class ModelledBroker {
 
   /** The broker stays fenced until its first heartbeat. */
   start(start: Start): void {
-    const hasClaim = this.isDurable && this.release === 'current'
-    const claim =
-      hasClaim && start !== 'found-damage' ? flushClaimField.write({ incarnationIds: [this.incarnationId], unflushedTopicIds: [] }) : {}
-    const previousEpochs = { 'kept-data': this.epoch, 'lost-power': NO_OFFSET, 'found-damage': INCOMPLETE_DISK_EPOCH }
+    const incarnationIds = this.options.isDurable && start !== 'found-damage' ? [this.incarnationId] : []
+    const claim = this.runsKafka ? {} : flushClaimField.write({ incarnationIds, unflushedTopicIds: [] })
+    const damagedEpoch = this.runsKafka ? NO_OFFSET : INCOMPLETE_DISK_EPOCH
+    const previousEpochs = { 'kept-data': this.epoch, 'lost-power': NO_OFFSET, 'found-damage': damagedEpoch }
     this.incarnationId = this.random.uuid()
     this.requested = null
     this.reportedPartitionEpoch = -1
@@ -79,7 +79,7 @@ export class ModelledBroker {
       clusterId,
       incarnationId: this.incarnationId,
       listeners: [{ name: 'PLAINTEXT', host: `broker${this.id}`, port: 9092, securityProtocol: 0 }],
-      features,
+      features: this.runsKafka ? kafkaFeatures : features,
       rack: null,
       logDirs: [this.directory],
       previousBrokerEpoch: previousEpochs[start],
@@ -93,7 +93,7 @@ export class ModelledBroker {
 
   /** Reports the logs that the previous response asked for. */
   heartbeat(): void {
-    const logs = this.release === 'no-reports' ? undefined : this.requested?.flatMap((it) => this.describe(it) ?? [])
+    const logs = this.runsKafka ? undefined : this.requested?.flatMap((it) => this.describe(it) ?? [])
     const response = this.controller.call('brokerHeartbeat', {
       brokerId: this.id,
       brokerEpoch: this.epoch,
@@ -111,10 +111,11 @@ export class ModelledBroker {
     // A broker opens no log for an ISR member whose directory is gone.
     if (state.isr.includes(this.id) && !this.hasDirectoryOf(state)) return null
     const { log } = this
-    if (this.release === 'current') log.startOffset = Math.max(log.startOffset, Math.min(deleteBelow, log.endOffset))
+    log.startOffset = Math.max(log.startOffset, Math.min(deleteBelow, log.endOffset))
     this.reportedPartitionEpoch = state.partitionEpoch
     const { startOffset, endOffset, lastEpoch, isDamaged } = log
     const { partitionEpoch } = state
-    return { topicId, partition, partitionEpoch, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged, minIsr: -1 }
+    const { minIsr } = this.options
+    return { topicId, partition, partitionEpoch, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged, minIsr }
   }
 }

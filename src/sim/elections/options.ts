@@ -11,7 +11,7 @@ export interface ElectionOptions {
   readonly allowsUnclean: boolean
   /** `odradek.unclean.recovery.enable` */
   readonly isRecoveryEnabled: boolean
-  readonly hasEarlierReleases: boolean
+  readonly hasKafkaBrokers: boolean
   /** The probability that a disk has a fault after a power loss. */
   readonly diskFaultRate: number
 }
@@ -25,7 +25,7 @@ export function drawOptions(random: Prng): ElectionOptions {
     isDurable: random.chance(0.8),
     allowsUnclean: random.chance(0.1),
     isRecoveryEnabled: random.chance(0.9),
-    hasEarlierReleases: random.chance(0.2),
+    hasKafkaBrokers: random.chance(0.2),
     diskFaultRate: random.pick([0, 0.15, 0.3]),
   }
 }

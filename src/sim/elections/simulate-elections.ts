@@ -58,10 +58,7 @@ class ElectionRun {
     this.random = random
     const log: Log = { write: (_level, event, message, fields) => this.onLogged(event, message, fields) }
     this.controller = new SimulatedController(random, log, () => this.onDecided())
-    this.brokers = Array.from(
-      { length: options.brokers },
-      (_, at) => new ModelledBroker(at + 1, options.isDurable, this.controller, random),
-    )
+    this.brokers = Array.from({ length: options.brokers }, (_, at) => new ModelledBroker(at + 1, options, this.controller, random))
     this.checker = new ElectionChecker(this.brokers, options)
   }
 
@@ -77,7 +74,10 @@ class ElectionRun {
   }
 
   describe(): readonly string[] {
-    return [...this.trace.slice(-traceLinesMax), ...this.brokers.map((it) => `broker ${it.id} (${it.release}): ${it.log.toString()}`)]
+    return [
+      ...this.trace.slice(-traceLinesMax),
+      ...this.brokers.map((it) => `broker ${it.id} (${it.runsKafka ? 'Kafka' : 'Odradek'}): ${it.log.toString()}`),
+    ]
   }
 
   /** Steps with their weights. */
@@ -123,7 +123,7 @@ class ElectionRun {
     const { controller, options } = this
     controller.bootstrap(options.hasElr)
     for (const broker of this.brokers) {
-      if (options.hasEarlierReleases) broker.release = this.random.pick(['current', 'no-claims', 'no-claims', 'no-reports'])
+      broker.runsKafka = options.hasKafkaBrokers && this.random.chance(0.4)
       broker.start('kept-data')
       broker.heartbeat()
     }

@@ -17,9 +17,8 @@ import { blockBroker } from '../cluster/timeline-conflicts.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
-import type { FlushEvidence } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
-import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
 import { removeFromIsrs, removeAfterDataLoss, partitionsRelyingOn } from './fencing.ts'
 import { isRemoved } from './removed-brokers.ts'
 import { tieredTopics } from '../../../metadata/tiered-topics.ts'
@@ -81,8 +80,8 @@ function featuresOf({ features }: Request): BrokerImage['features'] {
 }
 
 /**
- * An existing registration keeps its epoch and directories, which decide later whether the broker has kept its data. Kafka and older
- * releases cannot be blocked: they exit after a conflict, and retry while the controller is frozen.
+ * An existing registration keeps its epoch and directories, which decide later whether the broker has kept its data. A Kafka broker
+ * cannot be blocked: it exits after a conflict, and retries while the controller is frozen.
  */
 function block(state: ControllerState, now: Millis, request: Request, isInConflict: boolean, out: RecordBatch): Response {
   const field = timelinePositionField.read(request)
@@ -115,30 +114,27 @@ function removePreviousIncarnation(
   out: RecordBatch,
 ): void {
   const { brokerId } = request
-  const evidenceOf = flushEvidence(state, request, existing)
+  const isClaimed = claimedTopics(request, existing)
   const hasDirectory = (key: PartitionKey): boolean => existing !== undefined && hasDirectoryOf(state, request, existing, key)
-  const flushed = (key: PartitionKey) => (hasDirectory(key) ? evidenceOf(key.topicId) : undefined)
+  const isFlushed = (key: PartitionKey): boolean => hasDirectory(key) && isClaimed(key.topicId)
   const isSole = ({ topicId, partition }: PartitionKey): boolean => state.image.partition(topicId, partition)?.replicas.length === 1
-  const kept = (key: PartitionKey): boolean => (hasAllData ? hasDirectory(key) : isSole(key) && flushed(key) !== undefined)
+  const kept = (key: PartitionKey): boolean => (hasAllData ? hasDirectory(key) : isSole(key) && isFlushed(key))
   removeFromIsrs(state, brokerId, [...state.index.inIsrOf(brokerId)].filter(kept), out)
   const lost = partitionsRelyingOn(state, brokerId).filter((it) => !kept(it))
-  removeAfterDataLoss(state, brokerId, lost, flushed, out)
-  if (!hasAllData) state.shrinks.onDataLoss(brokerId, (topicId) => evidenceOf(topicId) === undefined)
+  removeAfterDataLoss(state, brokerId, lost, isFlushed, out)
+  if (!hasAllData) state.shrinks.onDataLoss(brokerId, (topicId) => !isClaimed(topicId))
 }
 
 /** Returns a test for whether the broker's previous incarnation fsynced a topic's records before it acknowledged them. */
-function flushEvidence(
-  state: ControllerState,
-  request: Request,
-  existing: BrokerImage | undefined,
-): (topicId: Uuid) => FlushEvidence | undefined {
-  // A broker that names another epoch has found damage, or was restored from a copy. Kafka exposes a record before it has flushed it.
-  if (existing === undefined || request.previousBrokerEpoch !== NO_OFFSET || !isOdradekBroker(existing.features)) return () => undefined
+function claimedTopics(request: Request, existing: BrokerImage | undefined): (topicId: Uuid) => boolean {
   const claim = flushClaimField.read(request)
-  if (claim === null) return (topicId) => (isDurable(state, topicId) ? 'assumed' : undefined)
+  // Kafka sends no claim. A broker that names another epoch has found damage, or was restored from a copy.
+  if (claim === null || existing === undefined || request.previousBrokerEpoch !== NO_OFFSET) return () => false
+  // Kafka exposes a record before it has flushed it.
+  if (!isOdradekBroker(existing.features)) return () => false
   const isCurrent = claim.incarnationIds.includes(existing.incarnationId)
   const unflushed = new Set(claim.unflushedTopicIds)
-  return (topicId) => (isCurrent && !unflushed.has(topicId) ? 'claimed' : undefined)
+  return (topicId) => isCurrent && !unflushed.has(topicId)
 }
 
 function hasDirectoryOf(

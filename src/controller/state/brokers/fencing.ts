@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { directoryOf, isInIsrOrElr, NO_LEADER_CHANGE, type PartitionImage } from '../../../metadata/partition-image.ts'
-import { type FlushEvidence, partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
+import { partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { changeContext, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 
@@ -77,14 +77,14 @@ export function removeAfterDataLoss(
   state: ControllerState,
   broker: NodeId,
   partitions: readonly PartitionKey[],
-  flushed: (partition: PartitionKey) => FlushEvidence | undefined,
+  isFlushed: (partition: PartitionKey) => boolean,
   out: RecordBatch,
 ): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
   const target = (it: PartitionImage): PartitionTarget => ({
     isr: it.isr.filter((id) => id !== broker),
     lossy: [broker],
-    flushed: flushed(it),
+    isFlushed: isFlushed(it),
   })
   for (const key of partitions) change(state, key, isActive, target, out)
 }

@@ -106,15 +106,16 @@ test('a Kafka broker keeps its id between heartbeats, and is fenced at once when
   assert.equal(controller.register(2, { features: kafka }).errorCode, ErrorCode.NONE)
 })
 
-test('after a power loss, a durable topic presumes an earlier release to be in sync, but not a Kafka broker', () => {
-  const controller = cluster(defaultSessionTimes, odradek(), odradek(), kafka)
-  controller.createTopic('t', [[1, 2, 3]], { 'flush.messages': '1', 'min.insync.replicas': '3' })
-  for (const [brokerId, features] of [
-    [2, odradek()],
-    [3, kafka],
-  ] as const) {
+test('after a power loss, a replica of a durable topic stays in the last ISR only with a flush claim', () => {
+  const controller = cluster(defaultSessionTimes, odradek(), odradek(), odradek(), odradek(), kafka)
+  controller.createTopic('t', [[1, 2, 3, 4, 5]], { 'flush.messages': '1', 'min.insync.replicas': '5' })
+  const flushClaim = { incarnationIds: [controller.image.brokers.byId(2)?.incarnationId ?? ''], unflushedTopicIds: [] }
+  // Kafka takes over the directories of broker 4.
+  const restarts = { 2: { features: odradek(), flushClaim }, 3: { features: odradek() }, 4: { features: kafka }, 5: { features: kafka } }
+  for (const [id, options] of Object.entries(restarts)) {
+    const brokerId = Number(id)
     controller.internal({ api: 'fence', brokerId, brokerEpoch: controller.epochs.get(brokerId) ?? -1, why: 'gone' })
-    assert.equal(controller.register(brokerId, { features }).errorCode, ErrorCode.NONE)
+    assert.equal(controller.register(brokerId, options).errorCode, ErrorCode.NONE)
   }
-  assert.deepEqual(controller.image.topics.byName('t')?.partitions[0]?.lastIsr, { complete: [1], presumed: [2], isInDoubt: false })
+  assert.deepEqual(controller.image.topics.byName('t')?.partitions[0]?.lastIsr, { complete: [1, 2], presumed: [], isInDoubt: false })
 })

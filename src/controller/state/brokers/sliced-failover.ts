@@ -4,10 +4,8 @@ import type { ClusterImage } from '../../../metadata/image.ts'
 import { internalTopics } from '../../../protocol/internal-topics.ts'
 import type { PartitionIndex, PartitionKey } from '../partitions/partition-index.ts'
 
-/** A controller that registers this feature completes a failover that its predecessor left unfinished. */
+/** A controller that registers this feature completes a failover, or the elections after an unfencing, that its predecessor began. */
 export const slicedFailoverFeature = { name: 'odradek.sliced.failover', minSupportedVersion: 0, maxSupportedVersion: 2 } as const
-/** From this version, it also completes the elections after an unfencing. */
-const electionsVersion = 2
 
 /** A failover of up to this many slices is written as one batch, which is faster than waiting for the brokers' reports. */
 const slicesPerBatchMax = 2
@@ -69,8 +67,7 @@ export class SlicedFailover {
 
   /** Like `begin`, for the leaderless partitions when a broker is unfenced. */
   beginElections(): Iterable<PartitionKey> {
-    if (this.index.leaderless.size <= slicesPerBatchMax * this.sliceSize || !this.isSupported(electionsVersion))
-      return this.index.leaderless.all()
+    if (this.index.leaderless.size <= slicesPerBatchMax * this.sliceSize || !this.isSupported()) return this.index.leaderless.all()
     this.startElections()
     return this.internalSliceOf(NO_NODE)
   }
@@ -146,12 +143,14 @@ export class SlicedFailover {
     return state !== undefined && state.leader !== NO_NODE && state.isr.includes(broker)
   }
 
-  private isSupported(version = 1): boolean {
+  private isSupported(): boolean {
     const controllers = [...this.image.controllers.all()]
     return (
       controllers.length > 0 &&
       controllers.every(({ features }) =>
-        features.some((it) => it.name === slicedFailoverFeature.name && it.maxSupportedVersion >= version),
+        features.some(
+          (it) => it.name === slicedFailoverFeature.name && it.maxSupportedVersion >= slicedFailoverFeature.maxSupportedVersion,
+        ),
       )
     )
   }

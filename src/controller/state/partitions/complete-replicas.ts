@@ -107,9 +107,9 @@ export function lastInSync(
     const isProven = earlier.complete.includes(id) || (isIsrTrusted && isInIsrOrElr(partition, id))
     if (!isProven && !earlier.presumed.includes(id)) continue
     // A replica that has lost nothing is as good as one whose disk shows that it fsynced.
-    const evidence = losesData(target, id) ? target.flushed : 'claimed'
-    if (isProven && evidence === 'claimed') complete.push(id)
-    else if (evidence !== undefined) presumed.push(id)
+    if (losesData(target, id) && target.isFlushed !== true) continue
+    if (isProven) complete.push(id)
+    else presumed.push(id)
   }
   return { ...noLastIsr, complete, presumed }
 }

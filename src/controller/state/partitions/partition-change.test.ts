@@ -157,11 +157,11 @@ class Model {
   }
 
   private losePower(broker: NodeId): void {
-    const flushed = this.cluster.tracksLastIsr ? this.random.pick(['claimed', 'assumed'] as const) : undefined
-    if (flushed !== 'claimed') this.holders.delete(broker)
+    const isFlushed = this.cluster.tracksLastIsr && this.random.chance(0.5)
+    if (!isFlushed) this.holders.delete(broker)
     this.active.delete(broker)
     this.unharmed.delete(broker)
-    this.change({ isr: this.isrWithout(broker), lossy: [broker], flushed })
+    this.change({ isr: this.isrWithout(broker), lossy: [broker], isFlushed })
   }
 
   private replaceDisk(broker: NodeId): void {
@@ -298,7 +298,7 @@ const moving = { replicas: [4, 2, 3, 1], addingReplicas: [4], removingReplicas: 
 test('a reassignment keeps the second copy of the records when its broker leaves the ISR', () => {
   const fenced = changed(partitionWith(moving), { isr: [4] }, { elrEnabled: false, isActive: oneOf(4) })
   assert.deepEqual(fenced.replicas, moving.replicas)
-  const afterPowerLoss = changed(partitionWith(moving), { isr: [4], lossy: [1], flushed: 'claimed' }, { isActive: oneOf(4) })
+  const afterPowerLoss = changed(partitionWith(moving), { isr: [4], lossy: [1], isFlushed: true }, { isActive: oneOf(4) })
   assert.deepEqual(afterPowerLoss.replicas, moving.replicas)
   assert.deepEqual(changed(fenced, { isr: [4, 2] }, { elrEnabled: false }).replicas, [4, 2, 3])
 })
@@ -430,8 +430,7 @@ const cases: Record<string, Case> = {
   'a restarted broker is not listed if the new leader runs': [{}, { isr: [2, 3], restarted: 1 }, { hasHeartbeat: oneOf(2) }, { lastKnownElr: [] }],
   'a restarted broker is not listed if no leader is elected': [{}, { isr: [2, 3], restarted: 1 }, { hasHeartbeat: oneOf(), isActive: oneOf() }, { lastKnownElr: [] }],
 
-  'a durable replica that has fsynced stays complete': [{ isr: [1, 2] }, { lossy: [2], flushed: 'claimed' }, durable, lastIsr([1, 2])],
-  'a durable replica that cannot show it is presumed complete': [{ isr: [1, 2] }, { lossy: [2], flushed: 'assumed' }, durable, lastIsr([1], [2])],
+  'a durable replica that has fsynced stays complete': [{ isr: [1, 2] }, { lossy: [2], isFlushed: true }, durable, lastIsr([1, 2])],
   'a durable replica that loses its disk is forgotten': [{ isr: [1], ...lastIsr([1], [2]) }, { lossy: [2] }, durable, lastIsr([1])],
   'a replica of an unconfirmed shrink is presumed complete': [{ isr: [1, 2] }, { isr: [1], recentlyInSync: [1, 2, 3] }, durable, lastIsr([1, 2], [3])],
   'other topics keep no such lists': [{ isr: [1, 2] }, { isr: [1] }, {}, lastIsr([])],
@@ -440,7 +439,7 @@ const cases: Record<string, Case> = {
   'a leader from the ISR is not in doubt': [{}, { isr: [1] }, { elrEnabled: false, metadataVersion: beforeElr }, lastIsr([])],
   'a leader from the ELR is not in doubt': [{ ...away, ...lastIsr([], [], true) }, {}, {}, { leader: 1, ...lastIsr([]) }],
   'a comparison ends the doubt': [{ ...offline, ...lastIsr([1], [], true) }, { mostComplete: 1, isLossless: true }, durable, lastIsr([1])],
-  'a complete durable log needs no recovery state': [{ isr: [1] }, { lossy: [1], flushed: 'claimed' }, { ...durable, elrEnabled: false, metadataVersion: beforeElr }, { leaderRecoveryState: RECOVERED, ...lastIsr([1], [], true) }],
+  'a complete durable log needs no recovery state': [{ isr: [1] }, { lossy: [1], isFlushed: true }, { ...durable, elrEnabled: false, metadataVersion: beforeElr }, { leaderRecoveryState: RECOVERED, ...lastIsr([1], [], true) }],
   'a newer metadata version marks the doubt in the last known ELR': [{ isr: [1] }, { lossy: [1] }, { ...without1, elrEnabled: false }, { lastKnownElr: [1], ...lastIsr([]) }],
 
   'a shrinking ISR keeps the leader epoch': [{}, { isr: [1, 2] }, {}, { leaderEpoch: 0 }],

@@ -33,7 +33,7 @@ import { elect, type ElectionFacts } from './leader-election.ts'
 import { type Assignment, canCommit, nextAssignment } from './next-assignment.ts'
 import { type ChangeContext, losesData, type PartitionTarget } from './partition-target.ts'
 
-export type { ChangeContext, FlushEvidence, PartitionTarget } from './partition-target.ts'
+export type { ChangeContext, PartitionTarget } from './partition-target.ts'
 
 type Change = RecordDraft<'partitionChange'>
 

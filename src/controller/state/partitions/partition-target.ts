@@ -9,9 +9,6 @@ import type { NodeId, Uuid } from '../../../base/units.ts'
  */
 export type Election = 'preferred' | 'online' | 'unclean' | 'any'
 
-/** `claimed`: the broker's disk says so. `assumed`: only the topic's setting does, because the broker runs an earlier release. */
-export type FlushEvidence = 'claimed' | 'assumed'
-
 /** The requested state of a partition. Omitted fields keep their value. */
 export interface PartitionTarget {
   readonly isr?: readonly NodeId[]
@@ -26,8 +23,8 @@ export interface PartitionTarget {
   readonly isLossless?: boolean
   /** Replicas that may have lost data, through a power loss or a failed directory. */
   readonly lossy?: readonly NodeId[]
-  /** The `lossy` replicas have only lost power, and had fsynced their acknowledged records. */
-  readonly flushed?: FlushEvidence | undefined
+  /** The `lossy` replicas have only lost power, and their flush claim shows that they had fsynced their acknowledged records. */
+  readonly isFlushed?: boolean
   /** Replicas that left the ISR after the leader's last heartbeat (`UnconfirmedShrinks`). */
   readonly recentlyInSync?: readonly NodeId[]
   /** The replica that leaves the ISR because its broker has registered again. */

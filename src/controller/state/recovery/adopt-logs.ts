@@ -186,7 +186,7 @@ function recoveredPartition(
     ...leaderless,
     replicas,
     directories: replicas.map(directoryOn),
-    // Without ELR, older releases require an ISR. Its members do not count as complete while they are in the last known ELR too.
+    // Without ELR, the ISR cannot be empty. Its members do not count as complete while they are in the last known ELR too.
     isr: isElrEnabled(state) ? [] : candidates,
     lastKnownElr: candidates,
     leaderEpoch: Math.max(before.leaderEpoch + epochGap, Math.min(latestEpoch, storedEpochMax) + recoveryGaps.epochs),

@@ -93,7 +93,7 @@ class History {
   }
 }
 
-const knownFaults = ['away', 'away', 'unreadable', 'replaced', 'damaged', 'unflushed', 'no claim', 'lower min ISR'] as const
+const knownFaults = ['away', 'away', 'unreadable', 'replaced', 'damaged', 'unflushed', 'unconfirmed shrink', 'lower min ISR'] as const
 type Fault = (typeof knownFaults)[number] | 'none' | 'lost tail' | 'raised epoch' | 'lost tail and raised epoch'
 
 interface Survivor extends Replica {
@@ -118,7 +118,7 @@ function blackout(history: History, random: Prng): readonly Survivor[] {
 /** The controller may know less than is true. */
 function listOf(replica: Replica, fault: Fault, { isr, wasInSync }: History, random: Prng): Survivor['listed'] {
   if (fault === 'unflushed' || !wasInSync.includes(replica)) return null
-  if (fault === 'no claim') return 'presumed'
+  if (fault === 'unconfirmed shrink') return 'presumed'
   // The leader has committed records without it, while the controller thought that it could not.
   if (fault === 'lower min ISR') return 'complete'
   return isr.includes(replica) ? random.pick(['complete', 'complete', 'complete', 'presumed']) : random.pick(['presumed', null])
@@ -127,7 +127,7 @@ function listOf(replica: Replica, fault: Fault, { isr, wasInSync }: History, ran
 function factsOf({ leaderEpoch, lossyEpoch }: History, survivors: readonly Survivor[]): ComparisonFacts {
   const ids = (isWanted: (it: Survivor) => boolean): number[] => survivors.filter(isWanted).map((it) => it.id)
   const logs = survivors.filter(hasReported).map(({ id, log: { startOffset, endOffset, lastEpoch }, fault }) => {
-    const minIsr = fault === 'lower min ISR' ? 1 : fault === 'no claim' ? -1 : 2
+    const minIsr = fault === 'lower min ISR' ? 1 : 2
     return { broker: id, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged: fault === 'damaged', minIsr }
   })
   return {
@@ -147,7 +147,7 @@ function factsOf({ leaderEpoch, lossyEpoch }: History, survivors: readonly Survi
 
 const hasReported = ({ fault }: Survivor): boolean => fault !== 'away' && fault !== 'unreadable'
 /** It was in sync, and its disk is good. */
-const isSound = ({ fault, listed }: Survivor): boolean => listed !== null && (fault === 'none' || fault === 'no claim')
+const isSound = ({ fault, listed }: Survivor): boolean => listed !== null && (fault === 'none' || fault === 'unconfirmed shrink')
 
 /** Whether the faults are within those that the promise names. */
 function isCovered(survivors: readonly Survivor[], { committed, deleted }: History): boolean {
@@ -290,10 +290,11 @@ const cases: readonly (readonly [string, Logs, string, Partial<ComparisonFacts>?
   ['a replaced disk counts as missing', { 1: {}, 2: {}, 3: at(-1, 0) }, '1 log-missing 0', { withoutDirectory: [3] }],
   [
     'min ISR is at most the number of replicas',
-    { 1: { minIsr: 3 }, 2: { minIsr: -1 } },
+    { 1: { minIsr: 3 }, 2: { minIsr: 4 } },
     '1 log-missing 0',
     { minIsr: 4, ...listed([1, 2, 3]) },
   ],
+  ['an unknown min ISR proves nothing', { 1: { minIsr: -1 } }, '1 no-complete-log 0'],
   ['a min ISR of 0 is too low', { 1: { minIsr: 0 } }, '1 no-complete-log 0'],
   ['a log that ends below the start of another is behind', { 1: at(6, 4), 2: at(5, 9, 6) }, '2 no-complete-log 6', notDurable],
   ['the start of a log without an epoch counts', { 1: {}, 2: at(-1, 20, 20) }, '2 no-complete-log 20', { ...notDurable, lossyEpoch: 5 }],

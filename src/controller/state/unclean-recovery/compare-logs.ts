@@ -32,7 +32,7 @@ export interface ReplicaLog {
   readonly highestEpoch: Epoch
   /** The broker has found corruption. */
   readonly isDamaged: boolean
-  /** The broker's `min.insync.replicas`; -1 from an earlier release. */
+  /** The broker's `min.insync.replicas`. */
   readonly minIsr: number
 }
 
@@ -174,7 +174,7 @@ function isIntact(log: ReplicaLog, facts: ComparisonFacts): boolean {
   if (log.isDamaged || facts.withoutDirectory.includes(log.broker)) return false
   if (hasUnissuedEpoch(log, facts)) return false
   // Without ELR, brokers can have a lower `min.insync.replicas` than the controller. They then commit with an ISR that it considers too small.
-  return log.minIsr < 0 || log.minIsr >= Math.min(facts.minIsr, facts.replicas.length)
+  return log.minIsr >= Math.min(facts.minIsr, facts.replicas.length)
 }
 
 /** Such an epoch comes from a flipped bit, or from metadata that has since been restored from a backup. */

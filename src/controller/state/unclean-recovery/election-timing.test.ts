@@ -6,7 +6,7 @@ import { compareLogs, type Comparison } from './compare-logs.ts'
 import { assertPromise, noTimers, type Replica, timeElection, type Timers, type Timing, type TimingFacts } from './election-timing.ts'
 
 /** What has become of a replica after a power loss. All were in sync, except the two that are stale. */
-const fates = ['intact', 'stale', 'unreadable', 'replaced', 'earlier release', 'starting', 'down', 'stale and down'] as const
+const fates = ['intact', 'stale', 'unreadable', 'replaced', 'Kafka', 'starting', 'down', 'stale and down'] as const
 type Fate = (typeof fates)[number]
 
 interface World extends Pick<TimingFacts, 'isEnabled' | 'waitMs' | 'allowsUnclean'> {
@@ -19,7 +19,7 @@ const defaults = { isDurable: true, isEnabled: true, waitMs: 30_000, allowsUncle
 /** The running brokers have first reported at time 0. */
 function factsOf(world: World, now: number): TimingFacts {
   const brokers = (...kinds: Fate[]): number[] => world.replicas.flatMap((it, broker) => (kinds.includes(it) ? broker : []))
-  const inSync = brokers('intact', 'unreadable', 'earlier release', 'starting', 'down')
+  const inSync = brokers('intact', 'unreadable', 'Kafka', 'starting', 'down')
   const reported = brokers('intact', 'stale', 'replaced')
   const reporters = [...reported, ...brokers('unreadable')]
   const finished = now >= 5_000 ? reporters : []
@@ -39,7 +39,7 @@ function factsOf(world: World, now: number): TimingFacts {
   const replicas = world.replicas.map((fate, broker): Replica => {
     const isAwaited = !reported.includes(broker)
     if (reporters.includes(broker)) return { broker, isAwaited, status: 'active', reporting: now >= 5_000 ? 'finished' : 'begun' }
-    if (fate === 'earlier release') return { broker, isAwaited, status: 'active', reporting: 'none' }
+    if (fate === 'Kafka') return { broker, isAwaited, status: 'active', reporting: 'none' }
     return { broker, isAwaited, status: fate === 'starting' ? 'starting' : 'down', reporting: 'none' }
   })
   return { ...world, now, replicas, comparison, hasInSyncDirectory: inSync.length > 0 }
@@ -63,7 +63,7 @@ function documentedWait({ replicas, isDurable, isEnabled, waitMs }: World): numb
   const count = (...kinds: Fate[]): number => replicas.filter((it) => kinds.includes(it)).length
   const intact = isDurable ? count('intact') : 0
   const back = count('intact', 'stale', 'unreadable', 'replaced')
-  const mayLose = intact === 0 || (intact === 1 && count('earlier release', 'starting', 'down') > 0)
+  const mayLose = intact === 0 || (intact === 1 && count('Kafka', 'starting', 'down') > 0)
   if (mayLose && !isEnabled) return NEVER
   if (count('intact', 'stale', 'replaced') === replicas.length) return count('intact') > 0 ? 0 : NEVER
   if (intact === 0 || back < replicas.length / 2 || waitMs < 0) return NEVER
@@ -71,16 +71,16 @@ function documentedWait({ replicas, isDurable, isEnabled, waitMs }: World): numb
   return back === replicas.length ? 5_000 : 30_000
 }
 
-/** Adds two exceptions to that table: topics that allow unclean elections, and brokers of an earlier release. */
+/** Adds two exceptions to that table: topics that allow unclean elections, and Kafka brokers. */
 function documentedElection(world: World): readonly [at: number, situation: string] {
   const has = (...kinds: Fate[]): boolean => world.replicas.some((it) => kinds.includes(it))
   const waitMs = documentedWait(world)
-  const isSilent = has('unreadable', 'earlier release')
+  const isSilent = has('unreadable', 'Kafka')
   const mayBeUnclean = world.isEnabled && world.allowsUnclean
   if (waitMs > 5_000 && mayBeUnclean && !isSilent && has('intact', 'stale', 'replaced')) return [5_000, 'unclean-allowed']
   if (waitMs !== NEVER) return [waitMs, waitMs === 0 ? 'all-reported' : 'wait-expired']
   if (mayBeUnclean && isSilent) return [5_000, 'unclean-without-logs']
-  return world.isEnabled && has('earlier release') ? [5_000, 'cannot-report'] : [NEVER, 'waiting']
+  return world.isEnabled && has('Kafka') ? [5_000, 'cannot-report'] : [NEVER, 'waiting']
 }
 
 /** The order of the replicas does not matter. */
@@ -123,7 +123,7 @@ test('the wait starts again when the reports have not sufficed for a while', () 
 })
 
 test('a broker that cannot report ends no wait for the in-sync volumes, or for another replica', () => {
-  const world: World = { ...defaults, isDurable: false, replicas: ['earlier release', 'down'] }
+  const world: World = { ...defaults, isDurable: false, replicas: ['Kafka', 'down'] }
   const unmounted = (now: number) => ({ ...factsOf(world, now), hasInSyncDirectory: false })
   assert.deepEqual(situations(unmounted(0), unmounted(5_000)), ['waiting', 'waiting'])
   const withoutLog = (now: number) => {

@@ -88,7 +88,7 @@ export function timeElection(facts: TimingFacts, previous: Timers): { readonly t
   const due = classify(facts, askedAt, sufficientAt)
   const winner = facts.comparison?.best.broker ?? NO_NODE
   const decidedAt = since('comparison' in due, winner === previous.winner ? previous.decidedAt : NEVER)
-  // The wait is limited, because an earlier release deletes nothing, and a full disk cannot store the new log start offset.
+  // The wait is limited, because a full disk cannot store the new log start offset.
   const isDeleting = 'comparison' in due && mustDelete(due.comparison) && now < decidedAt + reportWaitMs
   const timing: Timing = isDeleting ? { situation: 'winner-deletes' } : due
   const timers = { askedAt, sufficientAt, decidedAt, winner }

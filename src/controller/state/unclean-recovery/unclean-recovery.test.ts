@@ -45,6 +45,7 @@ function run(controller: TestController, reports: Logs, offlinePartitions = 0): 
             ...it,
             ...at(-1, 0),
             startOffset: 0,
+            minIsr: 2,
             partitionEpoch: controller.partition('t', it.partition).partitionEpoch,
             ...report,
           }))
@@ -280,14 +281,21 @@ test('an outdated claim, an unflushed topic and damage are no evidence, also aft
     for (const fenced of [[], [1, 2, 3]]) assert.equal(outcome(blackout(fault(fence(durable(), ...fenced)), [1, 2]), withoutThird), 'waits')
 })
 
-test('brokers of an earlier release elect after the long wait, unless unclean recovery is disabled', () => {
+test('brokers without a flush claim prove nothing, so the election waits for the third log', () => {
   const controller = fence(durable(), 1, 2, 3)
   for (const id of [1, 2]) restart(controller, id)
-  configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
   assert.equal(outcome(controller, withoutThird), 'waits')
+  restart(controller, 3)
+  assert.equal(outcome(controller, secondIsLongest), '2 lossy')
+})
+
+test('a lossy election follows the long wait, unless unclean recovery is disabled', () => {
+  const controller = blackout(durable({ minIsr: 1, replicas: [1, 2] }), [2])
+  configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
+  assert.equal(outcome(controller, { 2: at(0, 9) }), 'waits')
   configure(controller, '', 'odradek.unclean.recovery.enable', 'true')
   controller.internal({ api: 'activate', bootstrap: null })
-  assert.equal(outcome(controller, withoutThird), '2 lossy late')
+  assert.equal(outcome(controller, { 2: at(0, 9) }), '2 lossy late')
 })
 
 test('a broker that is back with an unusable log is awaited only briefly, even if it was one of two in sync', () => {

@@ -80,7 +80,7 @@ export class UncleanRecovery {
   /** The logs to ask each broker about. A queue is refilled only when it is empty, so offline replicas cannot starve the others. */
   private readonly requests = new Map<NodeId, LogRequest[]>()
   private nextWarningAt: Millis = NEVER
-  /** The active brokers that have shown that they can report. Earlier releases cannot. */
+  /** The active brokers that have shown that they can report. Kafka cannot. */
   private readonly reporters = new Map<NodeId, Reporter>()
   private timers = new WeakMap<PartitionImage, Timers>()
   /** From the last round. */
