@@ -337,7 +337,6 @@ export const logEvents = {
       'A partition leader cannot check whether an open transaction is [forgotten](../concepts/guarantees.md#transactions-after-a-loss). A partition of `__transaction_state` is offline or loading, or its leader is unreachable, is Kafka or denies the request.',
     'unknown-producer-fenced':
       'The coordinator fenced a producer whose transactional id has expired or [was lost](../concepts/guarantees.md#transactions-after-a-loss). The application must create a new producer.',
-    'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
     'unknown-share-state-record': '`__share_group_state` contains a record in an unsupported format, which is skipped.',
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',
   },

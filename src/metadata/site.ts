@@ -37,7 +37,7 @@ export function siteOf(image: ClusterImage): Site {
   const states = [...image.topics.names()].flatMap((name) => mirrorOf(image, name) ?? [])
   const mirrors = states.filter(({ link }) => link !== '' && link !== restoreLink)
   if (mirrors.length === 0 && linksOf(image).length === 0) return unlinkedSite
-  // The controller of an earlier release sets only the promotion epoch.
+  // A topic that was switched before release 0.4.0, or restored without its link, has only the promotion epoch.
   const switchNumber = mirrors.reduce((max, it) => Math.max(max, it.switchNumber, it.promotionEpoch < 0 ? 0 : 1), 0)
   return {
     isLinked: true,

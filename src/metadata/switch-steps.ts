@@ -86,7 +86,7 @@ function stepTypeOf(before: TopicMirror | null, after: TopicMirror | null): Swit
   if (before === null) return null
   if (after === null || after.state === 'stopped') {
     if (isSwitched(before)) return before.state === 'fenced' ? 'topicsUnfenced' : null
-    // An older controller sets no switch number, and does not say whether a failover ended the promotion.
+    // Stored records from before release 0.4.0 have no switch number, and do not say whether a failover ended the promotion.
     const wasPromoted = after === null || after.switchNumber === 0 ? before.state === 'promoting' : after.wasPromoted
     return wasPromoted ? 'promoted' : 'failedOver'
   }

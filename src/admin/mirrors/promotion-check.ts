@@ -59,9 +59,8 @@ export async function checkPromotion(client: AdminClient, name: string, choices:
     return [cannotRedirect('Apache Kafka cannot redirect its clients. Stop them, and promote with --source-stopped instead of --redirect.')]
   if (!source.supportsMirroring && !isSourceStopped)
     throw new AdminError('INVALID_ARGUMENT', 'This source cannot be made read-only. Stop its producers, and pass --source-stopped.')
-  if (source.isChecked) return severities.flatMap((it) => withSeverity(source.findings, it))
-  const detail = `Broker ${coordinator} runs an older release, which cannot check a promotion, limit its pause or redirect clients.`
-  return [finding(redirects || pauseMsMax > 0 ? 'blocker' : 'note', 'not-checked', '', detail)]
+  if (!source.isChecked) throw new AdminError('UNSUPPORTED_VERSION', `Broker ${coordinator} cannot check a promotion. Upgrade it.`)
+  return severities.flatMap((it) => withSeverity(source.findings, it))
 }
 
 function cannotRedirect(detail: string): Finding {

@@ -63,7 +63,6 @@ export async function promote(
   const { link, topics } = await awaitWritable(client, name, options, isCancelled)
   if (topics.some(isCancelled)) throw await cancellationError(client, link, topics.filter(isCancelled))
   const switched = topics.filter((it) => it.state === 'stopped')
-  // The controller of an earlier release numbers no switches, and does not record their kind.
   const failedOver = switched.filter((it) => !it.wasPromoted && it.switchNumber > (earlierSwitches.get(it.name) ?? 0))
   if (failedOver.length > 0) throw failedOverError(link, failedOver)
   const known = new Set(findings.map(findingText))

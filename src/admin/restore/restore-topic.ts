@@ -16,7 +16,7 @@ import {
 } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
-import { isRestoredFrom, restoredTopicId } from '../../protocol/restored-topic-id.ts'
+import { isRestoredFrom } from '../../protocol/restored-topic-id.ts'
 import { type AllowLoss, allowLossFlag, consentOf, decideConsent, type NamedLoss } from '../loss/consent.ts'
 import type { RecordLoss } from '../loss/record-loss.ts'
 import { createTopic } from '../topic-changes.ts'
@@ -303,7 +303,7 @@ async function endOffsets(client: AdminClient, topic: string, partitionCount: nu
   return ends
 }
 
-/** Returns the new topic's id. Kafka and older releases open no restore, so there a purge can still overtake it. */
+/** Returns the new topic's id. */
 async function openRestore(client: AdminClient, deleted: DeletedTopic, name: string): Promise<Uuid> {
   const action = `restore topic ${deleted.name}`
   const topic = { name, numPartitions: 1, replicationFactor: invalidReplicationFactor, assignments: [], configs: [] }
@@ -313,9 +313,16 @@ async function openRestore(client: AdminClient, deleted: DeletedTopic, name: str
     { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) },
   )
   const result = onlyResult(response.topics, action)
+  // Kafka ignores the field, and validates the topic.
   const isUnsupported = result.errorCode === ErrorCode.INVALID_REPLICATION_FACTOR || result.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
   if (!isUnsupported) check(result.errorCode, action, result.errorMessage)
-  return restoreStateField.read(result)?.topicId ?? restoredTopicId(client.randomUuid(), deleted)
+  const opened = restoreStateField.read(result)
+  if (opened === null) throw unsupportedError(name)
+  return opened.topicId
+}
+
+function unsupportedError(name: string): AdminError {
+  return new AdminError('UNSUPPORTED_VERSION', `Cannot restore topic ${name}: the active controller runs Kafka.`)
 }
 
 /** The requests of one attempt. */
@@ -417,8 +424,7 @@ class Restore {
     try {
       await createTopic(client, { name, configs, restore: { topicId, replacedTopicId, partitions } }, { validateOnly })
     } catch (error) {
-      if (hasCode(error, 'INVALID_REPLICATION_FACTOR'))
-        throw new AdminError('UNSUPPORTED_VERSION', `Cannot restore topic ${name}: the active controller runs Kafka or an older release.`)
+      if (hasCode(error, 'INVALID_REPLICATION_FACTOR')) throw unsupportedError(name)
       // The request was sent again after its response was lost.
       if (!hasCode(error, 'TOPIC_ALREADY_EXISTS') || (await existingTopic(client, name))?.topicId !== topicId) throw error
     }
@@ -434,7 +440,7 @@ class Restore {
     this.pendingPartitions = await client.retrying({}, pending, (it) => it.length > 0)
   }
 
-  /** A reservation does not protect a log from a replaced disk, from a removal by hand, or from a purge on an older release. */
+  /** A reservation does not protect a log from a replaced disk, or from a removal by hand. */
   private async checkAdopted(plans: readonly PartitionPlan[]): Promise<void> {
     const sources = this.pendingPartitions.flatMap((at) => plans[at]?.source ?? []).filter((it) => it.sizeBytes > 0)
     const lost = []

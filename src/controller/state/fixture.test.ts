@@ -13,6 +13,7 @@ import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { RegisteredFeature } from '../../metadata/session-times.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
+import { openRestoreField, restoreStateField } from '../../protocol/deleted-topics.ts'
 import { type FlushClaim, flushClaimField } from '../../protocol/log-end-fields.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
@@ -30,7 +31,7 @@ export const clusterId = 'AAAAAAAAAAAAAAAAAAAAeA'
  * decoded records, as a standby does.
  */
 export class TestController {
-  /** What each broker reports in its heartbeats. The others run an earlier release. */
+  /** What each broker reports in its heartbeats. The others run Kafka. */
   readonly transferReadiness = new Map<number, boolean>()
   now = 1_000_000
   readonly prng: Prng
@@ -202,6 +203,14 @@ export class TestController {
       cordonedLogDirs: options.cordonedLogDirs ?? null,
       ...(isReady === undefined ? links : transferReadinessField.write({ isReady }, links)),
     })
+  }
+
+  /** Returns the id with which a restore may create the topic. */
+  openRestore(name: string): string {
+    const field = openRestoreField.write({ name, id: this.prng.uuid() })
+    const topics = [{ name, numPartitions: 1, replicationFactor: -1, assignments: [], configs: [], ...field }]
+    const [result] = this.call('createTopics', { topics, validateOnly: true }).topics
+    return (result && restoreStateField.read(result)?.topicId) ?? assert.fail('the restore was not opened')
   }
 
   /** Registers and unfences the brokers. */

@@ -149,7 +149,7 @@ export const updateMirrorTopicsRequest = message('UpdateMirrorTopicsRequest', 20
     intactAt: int64('0+', { tag: 20, default: -1 }),
     /** For `sync`. False changes nothing. */
     hasStarted: bool('0+', { tag: 21, default: false }),
-    /** For `raise-epochs`: the source's epochs. For `fail` and `gaps` from a leader: its own epochs, which earlier releases omit. */
+    /** For `raise-epochs`: the source's epochs. For `fail` and `gaps` from a leader: its own epochs. */
     epochs: structs('0+', { partition: int32('0+'), leaderEpoch: int32('0+') }),
     /** For `gaps`. */
     gaps: structs('0+', gapFields),
@@ -260,7 +260,7 @@ export const inspectMirrorSourceResponse = message('InspectMirrorSourceResponse'
       aborted: structs('0+', { producerId: int64('0+'), firstOffset: int64('0+') }),
     }),
   }),
-  /** For `promotion`. An older release does not check. */
+  /** True if the request has `promotion`, and `findings` is its result. */
   isChecked: bool('0+', { tag: 10, default: false }),
   findings: structs('0+', findingFields, { tag: 11 }),
   /** Empty unless the source redirects its clients to this cluster. */

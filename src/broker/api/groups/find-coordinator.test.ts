@@ -97,17 +97,6 @@ describe('FindCoordinator', () => {
     assert.equal(broker.lines.length, 2)
   })
 
-  test('transactional ids get a retriable error while a registered broker cannot write markers', () => {
-    const { broker, send, sendAll } = setUp()
-    addBroker(broker.image, 1, { features: ['metadata.version', 'group.version', 'eligible.leader.replicas.version'] })
-    const transaction = sendAll(4, ['tx'], 1)[0]
-    assert.equal(transaction?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    assert.match(transaction?.errorMessage ?? '', /release of broker 1 does not support them/)
-    assert.equal(send(1, 'tx', 1).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    assert.equal(broker.lines.filter((it) => it.includes('transactions-unavailable')).length, 1)
-    assert.deepEqual(broker.seen, [], 'the topic is not created')
-  })
-
   test('a Kafka 3.9 broker, which registers no transaction.version, does not prevent transactions', () => {
     const { broker, send } = setUp()
     addBroker(broker.image, 1, { features: ['metadata.version', 'kraft.version'] })

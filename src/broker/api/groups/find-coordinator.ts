@@ -1,5 +1,4 @@
-import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
-import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { lastingTag } from '../../../protocol/lasting-cause.ts'
@@ -10,7 +9,6 @@ import type { Handler, RequestContext, ResponseDraftOf } from '../../../network/
 import { coordinatorKeyOf, parseCoordinatorKey } from '../../../coordinators/share/state/share-state.ts'
 import { endpointOf } from '../metadata/topic-entries.ts'
 import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
-import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -21,7 +19,6 @@ const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 interface Deps {
   readonly broker: GroupHandlersContext
   readonly topicCreator: AutoTopicCreator
-  readonly upgradeWarnings: LogRateLimiter
 }
 
 interface Found extends Tagged {
@@ -36,7 +33,6 @@ interface Found extends Tagged {
 
 const firstVersionWithKeys = 4
 const firstVersionWithShare = 6
-const upgradeWarningIntervalMs: Millis = 60_000
 
 /**
  * FindCoordinator (10), versions 0–6, with several keys from version 4. The coordinator of a group, transactional id or share-partition is
@@ -45,7 +41,7 @@ const upgradeWarningIntervalMs: Millis = 60_000
  * has `lastingTag` if the topic cannot be created without an operator.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
-  const deps: Deps = { broker, topicCreator, upgradeWarnings: new LogRateLimiter(upgradeWarningIntervalMs) }
+  const deps: Deps = { broker, topicCreator }
   return (request, context) => {
     const missingTopics = new Set<string>()
     const find = (key: string): Found => {
@@ -73,7 +69,7 @@ function findByType(deps: Deps, keyType: number, key: string, context: RequestCo
     case CoordinatorType.GROUP:
       return findLeader(deps, OFFSETS_TOPIC, key, context)
     case CoordinatorType.TRANSACTION:
-      return refusalDuringUpgrade(deps) ?? findLeader(deps, TRANSACTIONS_TOPIC, key, context)
+      return findLeader(deps, TRANSACTIONS_TOPIC, key, context)
     case CoordinatorType.SHARE:
       return findShareCoordinator(deps, key, context)
     default:
@@ -89,15 +85,6 @@ function findShareCoordinator(deps: Deps, key: string, context: RequestContext):
   const parsed = parseCoordinatorKey(key)
   if (parsed === null) return failed(ErrorCode.INVALID_REQUEST, 'The key of a share coordinator must be groupId:topicId:partition.')
   return findLeader(deps, SHARE_STATE_TOPIC, coordinatorKeyOf(parsed), context)
-}
-
-function refusalDuringUpgrade(deps: Deps): Found | null {
-  const { image, clock, log } = deps.broker
-  const outdated = brokerWithoutTransactions(image)
-  if (outdated === undefined) return null
-  const message = `Transactions are unavailable because the release of broker ${outdated} does not support them. Upgrade that broker, or unregister it.`
-  if (deps.upgradeWarnings.admit(clock.mono())) log.write('warn', 'transactions-unavailable', message)
-  return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
 }
 
 function findLeader({ broker, topicCreator }: Deps, topicName: string, key: string, context: RequestContext): Found {

@@ -1,6 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
 import type { HandlerContext } from '../context.ts'
 import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
@@ -19,7 +18,6 @@ export function initProducerIdHandler(
       const id = coordinator.producerIds.next(broker.config.requestTimeoutMs)
       return id instanceof Promise ? id.then(toResponse) : toResponse(id)
     }
-    if (brokerWithoutTransactions(broker.image) !== undefined) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     if (!coordinator.admitId(transactionalId, context))
       return coordinator.confirmed(transactionalId, ErrorCode.POLICY_VIOLATION).then(failed)
     return coordinator.submit({ ...request, api: 'initProducerId', version: context.apiVersion, transactionalId })

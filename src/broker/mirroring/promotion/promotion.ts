@@ -3,14 +3,13 @@ import { quoted } from '../../../base/log-text.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { linkOf } from '../../../metadata/mirrors.ts'
 import { type Finding, findingText, lossDigest, pauseLimitMs, withSeverity } from '../../../metadata/promotions.ts'
-import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { holdClients, redirectFindings, releaseAbandonedHold } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf, SourceError } from '../source-error.ts'
 import { checkClusterId, readSource } from '../sync/cluster-state.ts'
 import { type LinkTopic, refusalsOf, topicsOfLink, updateOf } from '../sync/link-topics.ts'
-import { type LinkProblem, locally } from '../sync/problems.ts'
+import type { LinkProblem } from '../sync/problems.ts'
 import type { Round, SourceRound } from '../sync/round.ts'
 import { copyTransactionalIds } from '../sync/source-transactions.ts'
 import { type CheckDeps, checkPromotion, groupFindings, recordFindings, topicFindings } from './check.ts'
@@ -172,12 +171,7 @@ async function switchTopics({ context, link, topics }: Round): Promise<LinkProbl
 /** The controller cancels the promotion of all topics with that of the first. */
 async function cancel({ context, link, topics }: Round, detail: string): Promise<LinkProblem[]> {
   const updates = topics.slice(0, 1).map((it) => ({ ...updateOf(it.name, it.mirror, 'cancelled'), detail }))
-  let response = await context.updateTopics({ link: link.name, topics: updates })
-  // A controller of an older release does not know this update.
-  if (response.topics[0]?.errorCode === ErrorCode.INVALID_REQUEST) {
-    const names = link.state === 'promoting' ? [] : topics.map(({ name }) => ({ name }))
-    response = await locally(context.local.toController(apis.alterMirror, { operation: 'resume', link: link.name, topics: names }))
-  }
+  const response = await context.updateTopics({ link: link.name, topics: updates })
   if (response.topics[0]?.errorCode === ErrorCode.NONE)
     context.ports.log.write('warn', 'mirror-promotion-cancelled', `Cancelled the promotion of link ${link.name}: ${quoted(detail)}`, {
       link: link.name,

@@ -23,7 +23,7 @@ export async function transactionFindings(round: SourceRound): Promise<Finding[]
 /** Returns the transactions that have yet to end. `pausedMs` is the time since writes began to stop. */
 export async function endTransactions(round: SourceRound, pausedMs: Millis): Promise<LinkProblem[]> {
   const abortable = await abortableTransactions(round, { abort: round.link.redirects || pausedMs >= graceMs })
-  // On an older source, refused producers keep starting empty transactions, which must not hold up the promotion.
+  // A source that cannot abort, such as Kafka, may keep starting transactions. Those must not hold up the promotion.
   const open = abortable ?? (await listedTransactions(round)).filter((it) => it.ageMs > Math.max(pausedMs, graceMs))
   return open.map(({ transactionalId, topics }) => ({
     topic: round.topics.find((it) => topics.includes(it.name))?.name ?? '',

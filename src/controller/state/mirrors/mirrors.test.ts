@@ -236,7 +236,7 @@ test('a restored mirror is paused, or stopped if its link is gone', () => {
   const configs = [{ name: topicMirrorKey, value: site.image.configs.ofTopic('t').get(topicMirrorKey) ?? '' }]
   const restore = () => {
     const partitions = [{ replicas: [1], isr: [1], leaderEpoch: 7 }]
-    const field = restoreTopicField.write({ topicId: site.prng.uuid(), replacedTopicId: site.partition('t').topicId, partitions })
+    const field = restoreTopicField.write({ topicId: site.openRestore('t'), replacedTopicId: site.partition('t').topicId, partitions })
     site.call('createTopics', { topics: [{ name: 't', numPartitions: -1, replicationFactor: -1, assignments: [], configs, ...field }] })
     return [site.states(), site.partition('t').leaderEpoch]
   }
@@ -313,7 +313,7 @@ test('a mirror topic cannot be tiered, not even when it is restored', () => {
 
   configs.push({ name: topicMirrorKey, value: site.image.configs.ofTopic('t').get(topicMirrorKey) ?? '', configOperation: 0 })
   const partitions = [{ replicas: [1], isr: [1], leaderEpoch: 7 }]
-  const field = restoreTopicField.write({ topicId: site.prng.uuid(), replacedTopicId: NO_UUID, partitions })
+  const field = restoreTopicField.write({ topicId: site.openRestore('u'), replacedTopicId: NO_UUID, partitions })
   const topics = [{ name: 'u', numPartitions: -1, replicationFactor: -1, assignments: [], configs, ...field }]
   assert.match(String(site.call('createTopics', { topics }).topics[0]?.errorMessage), /cannot be enabled for a mirror topic/)
 })

@@ -44,7 +44,7 @@ class Cluster extends TestController {
 
   restore(name: string, configs: Configs): string {
     const partitions = [{ replicas: [1], isr: [1], leaderEpoch: 1 }]
-    return this.create(name, configs, restoreTopicField.write({ topicId: this.prng.uuid(), replacedTopicId: NO_UUID, partitions }))
+    return this.create(name, configs, restoreTopicField.write({ topicId: this.openRestore(name), replacedTopicId: NO_UUID, partitions }))
   }
 
   report({ topicId, ownerId }: RemoteDeletion, step: string, timestamp = 5): string[] {

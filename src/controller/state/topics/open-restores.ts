@@ -2,7 +2,7 @@ import type { Entropy } from '../../../base/ports.ts'
 import type { Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { checkRestoreField, openRestoreField, type RestoreState } from '../../../protocol/deleted-topics.ts'
-import { isRestoredTopicId, restoredTopicId } from '../../../protocol/restored-topic-id.ts'
+import { restoredTopicId } from '../../../protocol/restored-topic-id.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 
 /** A further restore displaces the oldest, which then fails. */
@@ -18,8 +18,8 @@ const restoresMax = 1_000
  * The state is in memory only, because a restore that the controller has forgotten counts as cancelled.
  */
 export class OpenRestores {
-  /** The new topic's name by its id; null if the restore has ended. */
-  private readonly names = new Map<Uuid, string | null>()
+  /** The new topic's name by its id. */
+  private readonly names = new Map<Uuid, string>()
   private readonly image: ClusterImage
   private readonly entropy: Entropy
 
@@ -33,7 +33,7 @@ export class OpenRestores {
     const deleted = openRestoreField.read(topic)
     if (deleted !== null) {
       const topicId = restoredTopicId(this.entropy.uuid(), deleted)
-      this.set(topicId, topic.name)
+      this.open(topicId, topic.name)
       return { topicId, name: topic.name, isCreated: false }
     }
     const check = checkRestoreField.read(topic)
@@ -43,20 +43,19 @@ export class OpenRestores {
     return { topicId, name: this.names.get(topicId) ?? '', isCreated: this.image.topics.byId(topicId) !== undefined }
   }
 
-  /** The command of an older release chooses a random id, and opens no restore. */
   mayCreate(topicId: Uuid, name: string): boolean {
-    return this.names.has(topicId) ? this.names.get(topicId) === name : !isRestoredTopicId(topicId)
+    return this.names.get(topicId) === name
   }
 
   end(topicId: Uuid): void {
-    this.set(topicId, null)
+    this.names.delete(topicId)
   }
 
   clear(): void {
     this.names.clear()
   }
 
-  private set(topicId: Uuid, name: string | null): void {
+  private open(topicId: Uuid, name: string): void {
     this.names.set(topicId, name)
     const [oldest] = this.names.keys()
     if (this.names.size > restoresMax && oldest !== undefined) this.names.delete(oldest)

@@ -27,7 +27,7 @@ class Controller extends TestController {
   restore(name: string, ...epochs: readonly number[]): void {
     const partitions = epochs.map((leaderEpoch) => ({ replicas: [1], isr: [1], leaderEpoch }))
     const replacedTopicId = this.image.topics.byName(name)?.id ?? NO_UUID
-    const field = restoreTopicField.write({ topicId: this.prng.uuid(), replacedTopicId, partitions })
+    const field = restoreTopicField.write({ topicId: this.openRestore(name), replacedTopicId, partitions })
     assert.equal(
       this.call('createTopics', { topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [], ...field }] })
         .topics[0]?.errorCode,
