@@ -80,7 +80,7 @@ export async function privateProtocolPage(src, load, generatedNote) {
 ${generatedNote}
 
 Odradek adds ${ownApis.length} APIs and ${fields.length} tagged fields to [Kafka's protocol](../reference/apis.md). Its nodes and tools use them; applications need none.
-Kafka and earlier releases skip the tagged fields that they do not know. ApiVersions lists the private APIs only to Odradek's own clients.
+Kafka skips the tagged fields that it does not know. ApiVersions lists the private APIs only to Odradek's own clients.
 
 "Sender" names the part of Odradek that sends a message or writes a record. A *tool* is the command line, the console or the Node API, and a
 *node* is a broker or a controller. The name grants nothing: with an authorizer, any principal that has the
@@ -101,7 +101,7 @@ ${table(['Key', 'API', 'Sender', 'Listeners', 'Rights', 'Meaning'], apiRows)}
 
 ## Operations inside Kafka's APIs
 
-A request with one of these fields does something other than Kafka's operation, or more. They remain for compatibility with earlier releases.
+A request with one of these fields does something other than Kafka's operation, or more. They remain, because release 0.8.0 sends them.
 
 ${table(['API', 'Field', 'Operation', 'Right on the cluster', 'Further rights'], operationRows)}
 

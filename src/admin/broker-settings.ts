@@ -20,7 +20,7 @@ export interface BrokerSetting extends Omit<ConfigEntry, 'isReadOnly'> {
 export interface ClusterDefaults {
   /** The cluster-wide dynamic values. */
   readonly values: ConfigLayer
-  /** The keys that every responding broker can change while it runs. An older release has fewer. */
+  /** The keys that every responding broker can change while it runs. Kafka has fewer. */
   readonly changeableKeys: ReadonlySet<string>
   /** The dynamic values that are not among `clusterWideSettings`, with the keys of a file that each overrides. */
   readonly overrides: readonly { id: NodeId; name: string; value: string | null; keys: readonly string[]; isClusterWide: boolean }[]

@@ -82,7 +82,7 @@ async function listOfBroker(client: AdminClient, id: NodeId, query: ConnectionQu
   const options = { timeoutMs: probeTimeoutMs(client) }
   const response = await client.toBroker(id, apis.listConnections, request, options).catch((error: unknown) => {
     if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
-    throw new AdminError('UNSUPPORTED_VERSION', `Broker ${id} runs Kafka or an older release, which cannot list connections.`)
+    throw new AdminError('UNSUPPORTED_VERSION', `Broker ${id} runs Kafka, which cannot list connections.`)
   })
   check(response.errorCode, 'list the connections')
   const entries = response.entries.map(({ unknownTags: _tags, ...it }) => ({ ...it, port: each ? it.port : null, brokers: [id] }))

@@ -42,7 +42,7 @@ export function checkMaintenance(state: HealthState, id: NodeId): NodeId {
   const unsupported = (cause: string): AdminError =>
     new AdminError(
       'UNSUPPORTED_VERSION',
-      `Cannot change the maintenance state of broker ${id}: ${cause} Kafka or an older release of Odradek. Upgrade first, or drain without --hold.`,
+      `Cannot change the maintenance state of broker ${id}: ${cause} Kafka. Replace that node first, or drain without --hold.`,
     )
   if (state.controllerReport === null) throw unsupported('the active controller would ignore it, because it runs')
   // The forwarding broker validates APPEND and SUBTRACT, so it must know the key too.

@@ -54,7 +54,7 @@ export async function recoverMetadata(
   }
 }
 
-/** Waits for a broker that is starting. Null if it does not respond, or runs Kafka or an earlier release; the controller then names it. */
+/** Waits for a broker that is starting. Null if it does not respond, or runs Kafka; the controller then names it. */
 async function listLogs(client: AdminClient, broker: BrokerDescription): Promise<BrokerLogs | null> {
   try {
     const request = { topics: [], ...storedLogsField.write({ logs: [] }) }

@@ -49,6 +49,6 @@ async function identityOf(client: AdminClient, broker: number) {
   const response = await client.toBroker(broker, apis.listPartitionReassignments, request, { errorCodes: (it) => [it.errorCode] })
   check(response.errorCode, `find the principal of broker ${broker}`, response.errorMessage)
   const identity = forwardingBrokerField.read(response)
-  if (identity === null) throw new AdminError('UNSUPPORTED_VERSION', 'The controller runs an earlier release.')
+  if (identity === null) throw new AdminError('UNSUPPORTED_VERSION', 'The controller runs Kafka.')
   return identity
 }

@@ -39,7 +39,7 @@ async function resolve(
   request: { action: string; topic?: string | null; validateOnly: boolean },
 ): Promise<RemoteHistories> {
   if ((await client.version(apis.resolveRemoteHistory)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot ${purpose}. Connect to brokers of Odradek 0.4.0 or later.`)
+    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot ${purpose}. Connect to Odradek brokers.`)
   const { errorCode, errorMessage, histories, recordCount } = await client.toAny(apis.resolveRemoteHistory, request)
   check(errorCode, purpose, errorMessage)
   return { names: histories.map((it) => it.name), records: recordCount < 0 ? null : recordCount }

@@ -48,7 +48,7 @@ export async function readmitBroker(client: AdminClient, id: NodeId): Promise<bo
 function reasonOf(error: unknown): string {
   if (hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) return 'you lack ALTER_CONFIGS on the cluster'
   if (error instanceof AdminError && ['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'].includes(error.code))
-    return `a node rejects ${removedBrokersKey.name}, as Kafka and older releases do`
+    return `a node rejects ${removedBrokersKey.name}, as Kafka does`
   throw error
 }
 
@@ -63,8 +63,7 @@ export async function readRemovedBrokers(client: AdminClient): Promise<readonly 
   for (const it of results) check(it.errorCode, 'read the removed brokers', it.errorMessage)
   const value = results[0]?.configs.find((it) => it.name === removedBrokersKey.name)?.value
   // A broker hides the value of a key that it does not know.
-  if (value === null)
-    throw new AdminError('UNSUPPORTED_VERSION', 'Cannot read the removed brokers from Kafka or an older release. Upgrade first.')
+  if (value === null) throw new AdminError('UNSUPPORTED_VERSION', 'Cannot read the removed brokers from Kafka. Replace its brokers first.')
   return value?.split(',') ?? []
 }
 

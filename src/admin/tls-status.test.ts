@@ -21,7 +21,7 @@ test('the broker and the controller of one node share a row until their stores d
   assert.deepEqual(ownersOf(store('CONTROLLER', { trusted: [certificate('CA'), certificate('NEW')] })), [['CLIENT'], ['CONTROLLER']])
 })
 
-test('the worst state of a node wins, and an older release is no problem', () => {
+test('the worst state of a node wins, and Kafka is no problem', () => {
   const cases: [Partial<TlsReport>, string, boolean][] = [
     [{}, 'ok', false],
     [{ stores: null }, 'unknown', false],

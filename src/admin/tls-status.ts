@@ -14,7 +14,7 @@ export interface TlsReport {
   readonly nodeId: NodeId
   /** Why the node could not be asked; otherwise null. */
   readonly failure: string | null
-  /** Null for Kafka and older releases. */
+  /** Null for Kafka. */
   readonly stores: readonly StoreDescription[] | null
   readonly problems: readonly StoreProblem[]
 }
@@ -29,7 +29,7 @@ export interface StoreGroup {
 export interface NodeTls {
   readonly id: NodeId
   /**
-   * `refused`: changed files are not in use. `unusable`: peers refuse the certificate in use. `unknown`: Kafka or an older release.
+   * `refused`: changed files are not in use. `unusable`: peers refuse the certificate in use. `unknown`: Kafka.
    * `not-installed`: the cluster's directory has another certificate.
    */
   readonly state: 'ok' | 'no-tls' | 'unknown' | 'unreachable' | 'refused' | 'unusable' | 'expired' | 'not-installed'
@@ -67,7 +67,7 @@ async function askBroker(client: AdminClient, nodeId: NodeId): Promise<{ own: Tl
       options,
     )
     check(errorCode, `describe the certificates of node ${nodeId}`)
-    // A controller without stores runs an older release, unless the nodes use no TLS.
+    // A controller without stores runs Kafka, unless the nodes use no TLS.
     const isKnown = (own: readonly StoreDescription[]): boolean =>
       own.length > 0 || controllers.every((it) => it.stores.length === 0 && stores.length === 0)
     return {

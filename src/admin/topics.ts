@@ -49,7 +49,7 @@ export async function describeTopics(client: AdminClient, names: readonly string
   return described.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Every topic that the user may describe. Kafka and releases up to 0.6.0 name no queues. */
+/** Every topic that the user may describe. Kafka names no queues. */
 export function listTopics(client: AdminClient): Promise<TopicDescription[]> {
   return describeTopics(client, null, ownerQueueQuery)
 }

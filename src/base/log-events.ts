@@ -293,8 +293,7 @@ export const logEvents = {
       "This broker's clock has differed from other brokers' by over a second for 10 s. Checked while a timer topic exists.",
     'queue-mover-failed': 'A move of delayed jobs has a lasting error, or jobs may repeat. The broker keeps trying.',
     'queue-timers-forbidden': "The broker may not read the movers' offsets, so it neither counts delayed jobs nor deletes moved ones.",
-    'queue-timers-unsupported':
-      'A queue has delayed jobs, and a registered broker runs Kafka or an earlier release. The jobs can be late or repeat.',
+    'queue-timers-unsupported': 'A queue has delayed jobs, and a registered broker runs Kafka. The jobs can be late or repeat.',
     'job-delay-refused':
       'A client sent a job whose delay the queue cannot honour. The line names the client, and says how to send the job.',
     'queue-purged': 'DeleteRecords removed records of a queue. Its unfinished jobs among them do not run, and do not count as lost.',

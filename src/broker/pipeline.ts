@@ -105,7 +105,7 @@ export function withStages(handlers: BrokerHandlers, parts: BrokerParts, broker:
   return stages.reduceRight((next, stage) => ({ ...next, ...stage.wrap(next, parts, broker) }), handlers)
 }
 
-/** A hook may keep a request for any time, so it gets a copy. It may also remove an API, to imitate an earlier release. */
+/** A hook may keep a request for any time, so it gets a copy. It may also remove an API, to imitate Kafka. */
 function testHooks(next: BrokerHandlers, wrapHandlers: (handlers: Handlers) => Handlers): Handlers {
   const removed = Object.fromEntries(Object.keys(next).map((api) => [api, undefined]))
   const hooked = wrapEach(wrapHandlers(next), (_api, hook) => (request, context) => hook(withOwnBytes(request), context))

@@ -20,7 +20,7 @@ export interface Corruption {
 
 /**
  * An empty file beside a corrupt segment. It makes each startup verify the segment, and keeps recovery from truncating the segment's invalid
- * bytes as a torn write. Kafka and earlier releases ignore it.
+ * bytes as a torn write. Kafka ignores it.
  */
 export function corruptMarkerOf(logPath: string): string {
   return `${logPath.slice(0, -segmentSuffix.log.length)}.corrupt`

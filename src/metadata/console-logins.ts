@@ -78,7 +78,7 @@ export function loginConfigRecord(id: string, record: LoginRecord | null) {
   return { resourceType: timelineResource.type, resourceName: timelineResource.name, name: keyPrefix + id, value }
 }
 
-/** A fenced broker serves nobody, so a dead host of an older release does not count. */
+/** A fenced broker serves nobody, so a dead host of Kafka does not count. */
 export function brokersSupportLogins(image: ClusterImage): boolean {
   return [...image.brokers.all()].every((it) => it.fenced || it.features.some(({ name }) => name === consoleLoginsFeature.name))
 }

@@ -31,7 +31,7 @@ export function isEmptyLastIsr({ complete, presumed, isInDoubt }: LastIsr): bool
   return complete.length + presumed.length === 0 && !isInDoubt
 }
 
-/** Every record of the partition repeats the field, so a change by Kafka or an earlier release clears it. */
+/** Every record of the partition repeats the field, so a change by Kafka clears it. */
 export function lastIsrTag(lastIsr: LastIsr, others: Tagged = {}): Tagged {
   return isEmptyLastIsr(lastIsr) ? others : lastIsrField.write(lastIsr, others)
 }

@@ -5,7 +5,7 @@ import { type Redirect, redirectFields } from '../protocol/messages/redirects.ts
 import type { ClusterImage } from './image.ts'
 import { readCached, topicMirrorKey } from './mirrors.ts'
 
-/** In the cluster defaults. Earlier releases hide and protect every key with this prefix. */
+/** In the cluster defaults. Nodes hide and protect every key with this prefix. */
 export const redirectKey = `${topicMirrorKey}.redirect`
 
 /**

@@ -1,5 +1,5 @@
-// The controller's record of its automatic moves (decision 0080). It is a cluster default config, which Kafka and earlier releases store and
-// ignore. The value is a list such as `rate:1000,repair:TOPIC_ID:7:4:3,missing:3:900000,filled:1`. Readers skip items that they do not know.
+// The controller's record of its automatic moves (decision 0080). It is a cluster default config, which Kafka stores and
+// ignores. The value is a list such as `rate:1000,repair:TOPIC_ID:7:4:3,missing:3:900000,filled:1`. Readers skip items that they do not know.
 import type { Millis, NodeId, Uuid } from '../base/units.ts'
 import { configValueBytesMax } from '../config/alter.ts'
 import { repairStateKey } from '../config/tables/repair.ts'

@@ -30,7 +30,7 @@ export function isTieringKey(name: string): boolean {
   return name === remoteFolderKey || name === ownershipKey || name.startsWith(deletionKeyPrefix)
 }
 
-/** Earlier releases neither number claims nor read stamped markers. */
+/** False while a registered node runs Kafka or has no remote store. */
 export function allNodesClaim({ brokers, controllers }: ClusterImage): boolean {
   return [...brokers.all(), ...controllers.all()].every(({ features }) =>
     features.some((it) => it.name === tieringFeature.name && it.maxSupportedVersion >= 2),

@@ -5,8 +5,8 @@ import type { ClusterImage } from './image.ts'
 import { recoveryOffsetOf } from './quorum-recovery.ts'
 
 /**
- * The timeline and the blocked brokers are configs of a broker id that cannot exist. Kafka and older releases keep them in snapshots and
- * znodes, but neither list them nor let a client change them.
+ * The timeline and the blocked brokers are configs of a broker id that cannot exist. Kafka keeps them in snapshots and
+ * znodes, but neither lists them nor lets a client change them.
  */
 export const timelineResource: ConfigResource = { type: ResourceType.BROKER, name: '-1' }
 const timelineKey = 'odradek.timeline'
@@ -154,7 +154,7 @@ export function isFrozen(image: ClusterImage): boolean {
   return false
 }
 
-/** The conflict as one broker sees it. The metadata does not list its own conflict if the controller runs Kafka or an older release. */
+/** The conflict as one broker sees it. The metadata does not list its own conflict if the controller runs Kafka. */
 export function conflictSeenBy(brokerId: NodeId, isInConflict: boolean, image: ClusterImage): MetadataConflict | null {
   const brokers = new Set([...blockedBrokers(image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
   if (isInConflict) brokers.add(brokerId)

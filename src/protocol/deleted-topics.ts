@@ -26,7 +26,7 @@ export const deletedReplicasField = new PrivateField('DeletedReplicas', {
   replicas: structs('0+', {
     ...deletedReplicaFields,
     expiresAt: int64('0+'),
-    /** The log's range; -1 from an older release. Both are 0 for a stray log. */
+    /** The log's range; -1 if it is unknown. Both are 0 for a stray log. */
     logStartOffset: int64('0+', { tag: 0, default: -1 }),
     logEndOffset: int64('0+', { tag: 1, default: -1 }),
   }),

@@ -34,7 +34,7 @@ export type NodeFinding = Message<typeof findingsField.schema>['findings'][numbe
 
 /**
  * In a `recovery-in-progress` finding: the most records that retention and compaction delete when the recovery ends. The general finding has
- * an empty list, which distinguishes a broker with nothing to delete from an older release.
+ * an empty list, which distinguishes a broker with nothing to delete from one that does not report.
  */
 export const pausedCleanupField = new PrivateField('PausedCleanup', {
   partitions: structs('0+', { name: string('0+'), records: int64('0+') }),

@@ -1,4 +1,4 @@
-// The id of a restored topic shows its origin, so the metadata needs no record that Kafka or an older release would not know. It has four
+// The id of a restored topic shows its origin, so the metadata needs no record that Kafka would not know. It has four
 // 32-bit words: a random one, the checksums of the deleted topic's name and id, and the checksum of those three.
 import type { Uuid } from '../base/units.ts'
 import { crc32c } from './records/crc32c.ts'

@@ -1,4 +1,4 @@
-// The tagged fields of DescribeSharePartitions. Release 0.5.0 has that API without them.
+// The tagged fields of DescribeSharePartitions.
 import { PrivateField } from './private-field.ts'
 import { array, int64, string, structs } from './schema.ts'
 
@@ -30,7 +30,7 @@ export const countExceptField = new PrivateField('CountExcept', {
 /** In the response: every broker honours the ranges of `queues/handled-letters.ts`. */
 export const keepsHandledField = new PrivateField('KeepsHandledLetters', {})
 
-/** The response to `CountFrom`. It has its own tag, because release 0.5.0 copies the request's tags to its response. */
+/** The response to `CountFrom`. */
 export const recordCountField = new PrivateField('RecordCount', { records: int64('0+') })
 
 /** In a partition's result: the leader has deleted all offsets from this one to the log start offset as finished or moved jobs. */

@@ -138,7 +138,7 @@ function lastingConfigs(group: ResourceConfigs): Configs {
 async function readUsers(client: AdminClient, passphrase: string | undefined, salt: string | undefined): Promise<ClusterSettings['users']> {
   if ((await listUsers(client)).length === 0) return null
   if ((await client.version(apis.exportScramUsers)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not export credentials.')
+    throw new AdminError('UNSUPPORTED_VERSION', 'Kafka does not export credentials.')
   if (!passphrase) throw new AdminError('INVALID_ARGUMENT', 'Pass --passphrase-file, so that their credentials can be encrypted.')
   return exportUsers(client, passphrase, salt)
 }

@@ -309,7 +309,7 @@ function transactionOmissions(
       doubtfulIds,
       (list) =>
         `The last transactions of these transactional ids may be incomplete, because they never paused: ${list}. Repeat the backup while ` +
-        'they are idle. On Kafka and older releases, producers with transaction version 2 avoid this.',
+        'they are idle. On Kafka, producers with transaction version 2 avoid this.',
     ),
     ...omission(
       unknownProducers.map(String),

@@ -67,7 +67,7 @@ async function logBytesOf(reader: Repository, { objects, logStartOffset }: Backu
   return total
 }
 
-/** Call it after the cut. It leaves out a partition whose leader does not respond, refuses the user, or runs an earlier release. */
+/** Call it after the cut. It leaves out a partition whose leader does not respond, refuses the user, or runs Kafka. */
 export async function readFinishedFrom(client: AdminClient, topics: readonly BackupTopic[]): Promise<DropEvidence['finishedFrom']> {
   const offsets = new Map<string, Offset>()
   await forEachConcurrently(topics.filter(deletesFinished), readsAtOnce, async (topic) => {

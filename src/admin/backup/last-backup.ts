@@ -98,8 +98,7 @@ async function readLastBackups(client: AdminClient): Promise<readonly BackupAge[
 }
 
 async function send(client: AdminClient, body: Omit<BackupAge, 'ageMs'> & { hasExclusions?: boolean }, action: string): Promise<void> {
-  if ((await client.version(apis.recordBackup)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not record backups.')
+  if ((await client.version(apis.recordBackup)) === undefined) throw new AdminError('UNSUPPORTED_VERSION', 'Kafka does not record backups.')
   const { errorCode, errorMessage } = await client.toController(apis.recordBackup, body, { errorCodes: (it) => [it.errorCode] })
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     throw new AdminError('CLUSTER_AUTHORIZATION_FAILED', 'This user needs AlterConfigs on the cluster.')

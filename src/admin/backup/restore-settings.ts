@@ -155,7 +155,7 @@ async function missingGroups(client: AdminClient, groups: readonly GroupSettings
 async function missingUsers(client: AdminClient, users: readonly ScramUser[], warnings: string[]): Promise<ScramUser[]> {
   if (users.length === 0) return []
   if ((await client.version(apis.importScramUsers)) === undefined)
-    throw brokerError(ErrorCode.UNSUPPORTED_VERSION, 'import credentials', 'every node must run Odradek 0.5.0 or later')
+    throw brokerError(ErrorCode.UNSUPPORTED_VERSION, 'import credentials', 'every node must run Odradek')
   const present = new Set((await listUsers(client)).map((it) => it.user))
   const kept = users.filter((it) => present.has(it.name)).map((it) => it.name)
   if (kept.length > 0) warnings.push(`These users exist, and keep their passwords: ${kept.join(', ')}.`)

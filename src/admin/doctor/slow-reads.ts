@@ -31,7 +31,7 @@ const explanations = new Map(
   } satisfies Record<SlowReadCause, { reason: string; remedy: string }>),
 )
 
-/** One warning for each cause that keeps some of these brokers from using sendfile. Older releases report none. Rejects with AdminError. */
+/** One warning for each cause that keeps some of these brokers from using sendfile. Kafka reports none. Rejects with AdminError. */
 export async function slowReadFindings(client: AdminClient, brokerIds: readonly NodeId[]): Promise<readonly Finding[]> {
   const request = { topics: [], ...slowReadsField.write({ cause: '' }) }
   const ask = async (id: NodeId) => ({ id, response: await client.toBroker(id, apis.describeLogDirs, request) })

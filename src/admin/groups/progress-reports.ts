@@ -14,7 +14,7 @@ function requestFor(groupIds: readonly string[]) {
   return (version: number) => (version < firstVersionWithGroups ? { ...groups[0] } : { groups, ...query })
 }
 
-/** Null if the coordinator is Kafka or an older release. */
+/** Null if the coordinator is Kafka. */
 export async function progressReport(client: AdminClient, groupId: string): Promise<ProgressReport | null> {
   const options = { versionMax: offsetFetchByNameMax, errorCodes: groupErrorCodes }
   return groupProgressField.read((await client.toCoordinator(groupId, apis.offsetFetch, requestFor([groupId]), options)).groups[0] ?? {})

@@ -13,7 +13,7 @@ import { firstRecords } from '../records/read-records.ts'
 import { describeTopic, nameOf } from '../topics.ts'
 import { shareOffsets } from './share-offsets.ts'
 
-/** A number is null if it is unknown. Kafka and earlier releases report only the lag, which then counts as `waiting`. */
+/** A number is null if it is unknown. Kafka reports only the lag, which then counts as `waiting`. */
 export interface SharePartitionCounts extends TopicPartition {
   readonly waiting: number | null
   /** In a retry back-off, or within the topic's delivery delay. */
@@ -28,7 +28,7 @@ export interface SharePartitionCounts extends TopicPartition {
   /** If false, `waiting` and `delayed` may include transaction markers, aborted records and compacted offsets. */
   readonly isExact: boolean
   readonly error: ErrorName | null
-  /** Missing if the leader does not respond, or runs Kafka or an earlier release. */
+  /** Missing if the leader does not respond, or runs Kafka. */
   readonly status?: LeaderStatus
   readonly surplus?: Message<typeof surplusOffsetsField.schema>
   /** For a queue's topic. */

@@ -7,7 +7,7 @@ interface BrokerReports {
   readonly brokers: readonly { readonly report?: HealthReport | undefined }[]
 }
 
-/** Every broker reports the same list, unless it runs Kafka or an older release. */
+/** Every broker reports the same list, unless it runs Kafka. */
 export function backupAges({ brokers }: BrokerReports): readonly BackupAge[] {
   return brokers.find((it) => it.report?.backups !== undefined)?.report?.backups ?? []
 }

@@ -32,7 +32,7 @@ export interface BrokerState {
   readonly directories: readonly LogDirectoryState[]
   /** The unfenced brokers that this one cannot reach, if it responded. */
   readonly cannotReach?: readonly UnreachableBroker[]
-  /** Missing if the broker did not respond, or runs Kafka or an older release. */
+  /** Missing if the broker did not respond, or runs Kafka. */
   readonly report?: HealthReport | undefined
   readonly tieredTopics?: readonly TieredTopicHealth[] | undefined
   readonly clientFindings?: readonly ClientFinding[] | undefined
@@ -70,7 +70,7 @@ export interface ClusterState {
 
 export interface HealthState extends ClusterState {
   readonly quorum: QuorumState
-  /** Null if the active controller runs Kafka or an older release; missing if it was not asked. */
+  /** Null if the active controller runs Kafka; missing if it was not asked. */
   readonly controllerReport?: HealthReport | null
   readonly blockedRepairs?: readonly BlockedRepair[]
   readonly dataSettings?: BrokerConfigs

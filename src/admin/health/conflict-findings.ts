@@ -7,7 +7,7 @@ import { timelineConflictField } from '../../protocol/timeline-fields.ts'
 import { brokersText } from '../incidents/wording.ts'
 import type { Problem } from './problem.ts'
 
-/** Null without a conflict, and if the responding broker runs Kafka or an older release. */
+/** Null without a conflict, and if the responding broker runs Kafka. */
 export async function readMetadataConflict(client: AdminClient): Promise<MetadataConflict | null> {
   if ((await client.version(apis.describeCluster)) === undefined) return null
   return timelineConflictField.read(await client.toAny(apis.describeCluster, { includeClusterAuthorizedOperations: false }))

@@ -42,7 +42,7 @@ export async function withHosts<S extends ClusterState>(client: AdminClient, sta
 }
 
 /**
- * Any broker from 0.2.0 on knows all hosts; Kafka's brokers and older ones return no entry. Without a response, or without the right to
+ * Any Odradek broker knows all hosts; Kafka's brokers return no entry. Without a response, or without the right to
  * describe the cluster's configuration, a plan ignores hosts and the controller refuses the moves that break the rule.
  */
 export async function readHosts(client: AdminClient, brokers: readonly Pick<BrokerState, 'id'>[]): Promise<ReadonlyMap<NodeId, NodeId>> {

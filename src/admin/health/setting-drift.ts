@@ -40,7 +40,7 @@ export async function readDataSettings(client: AdminClient, brokers: readonly No
 export function settingDrift(configs: BrokerConfigs): SettingDrift[] {
   const brokers = [...configs].sort(([a], [b]) => a - b).map(([id, entries]) => ({ id, entries, layer: layerOf(entries) }))
   return [...dataSettings, nameSetting].flatMap((setting) => {
-    // Kafka and older releases lack some of the keys.
+    // Kafka lacks some of the keys.
     const compared = brokers.filter(({ entries }) => entries.some((it) => setting.keys.includes(it.name)))
     const groups = [...grouped(compared, (it) => setting.effectIn(it.layer)).values()].sort((a, b) => b.length - a.length)
     if (groups.length < 2) return []

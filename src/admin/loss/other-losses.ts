@@ -37,7 +37,7 @@ export function setAsideLoss(entries: readonly SetAsideEntry[]): RecordLoss {
 
 export function remoteHistoryLoss(place: string, { records }: RemoteHistories): RecordLoss {
   return lossOf('Discarding permanently deletes', [
-    records === null ? { place, records, reason: 'the broker runs an older release' } : { place, records },
+    records === null ? { place, records, reason: 'the broker does not count them' } : { place, records },
   ])
 }
 

@@ -26,7 +26,7 @@ export async function recoveryEndParts(client: AdminClient): Promise<LossPart[]>
     .flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partition, leader }): LossPart => {
         const counts = leader === null ? null : (reports.get(leader)?.counts ?? null)
-        if (counts === null) return { topic, partition, records: null, reason: 'the leader is unavailable, or runs an older release' }
+        if (counts === null) return { topic, partition, records: null, reason: 'the leader is unavailable, or runs Kafka' }
         return { topic, partition, records: counts.get(partitionName(topic, partition)) ?? 0 }
       }),
     )

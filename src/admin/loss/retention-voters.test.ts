@@ -6,7 +6,7 @@ const voting: Voting = { changed: 1, brokers: [1, 2, 3], allVote: true, hosts: n
 const groups = (replicas: number[], other: Partial<Voting> = {}): string[] =>
   decidingGroups({ ...voting, ...other }, { replicas, isr: replicas }, false).map((it) => it.join('+'))
 
-test('a broker decides alone in a cluster with Kafka or an older release', () => {
+test('a broker decides alone in a cluster with Kafka', () => {
   assert.deepEqual(groups([1, 2, 3]), ['1+2+3'])
   assert.deepEqual(groups([1, 2, 3], { allVote: false }), ['1+2+3', '1'])
   assert.deepEqual(groups([2, 3], { allVote: false }), ['2+3'])

@@ -12,7 +12,7 @@ export interface Voting {
   readonly changed: NodeId | null
   /** The brokers that respond. */
   readonly brokers: readonly NodeId[]
-  /** False if one of them runs Kafka or a release up to 0.7.0, which deletes alone. */
+  /** False if one of them runs Kafka, which deletes alone. */
   readonly allVote: boolean
   /** The host of each broker that shares one. */
   readonly hosts: ReadonlyMap<NodeId, NodeId>

@@ -75,7 +75,7 @@ const raceBackoffMs: Millis = 200
 const attemptsMaxKey = 'group.share.max.delivery.count.limit'
 const stateReplicasKey = 'share.coordinator.state.topic.replication.factor'
 
-/** The keys that Kafka and earlier releases lack. A queue works without them. */
+/** The keys that Kafka lacks. A queue works without them. */
 const consequences: ReadonlyMap<string, string> = new Map([
   [queueKeys.backoffMs, 'a failed job is retried at once'],
   [queueKeys.maxBackoffMs, 'the back-off has no maximum of its own'],

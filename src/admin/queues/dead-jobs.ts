@@ -39,7 +39,7 @@ export async function deadRanges(client: AdminClient, queue: Queue, { requireSta
 export async function countDeadJobs(client: AdminClient, queue: Queue): Promise<number> {
   const ranges = (await deadRanges(client, queue)).filter((it) => it.offset < it.endOffset)
   if (ranges.length === 0) return 0
-  // Leaders leave out markers, such as that of a restore. For Kafka and earlier releases, every offset counts.
+  // Leaders leave out markers, such as that of a restore. For Kafka, every offset counts.
   const counts = new Map<number, number | undefined>()
   await client.toLeaders(ranges, async (leader, own, attempt) => {
     const partitions = own.map((it) => ({
@@ -72,7 +72,7 @@ export async function awaitMarkers(client: AdminClient, partitions: readonly Top
   while ((await endsOf(true)) < written && client.ports.clock.mono() < deadline) await client.sleep(markerPollMs)
 }
 
-/** False while a broker runs Kafka or an earlier release. It would let an older `queue retry` send the handled jobs. */
+/** False while a broker runs Kafka. It would let an older `queue retry` send the handled jobs. */
 export async function brokersKeepHandled(client: AdminClient, name: string): Promise<boolean> {
   try {
     return keepsHandledField.read(await client.toAny(apis.describeSharePartitions, { groupId: retryIdOf(name), topics: [] })) !== null

@@ -168,7 +168,7 @@ async function summarize(client: AdminClient, queue: Queue) {
   return { summary, partitions, workers }
 }
 
-/** A killed worker stays in the group for a while. Kafka and earlier releases do not distinguish it from the others. */
+/** A killed worker stays in the group for a while. Kafka does not distinguish it from the others. */
 async function findWorkers(client: AdminClient, groupId: string): Promise<readonly GroupMember[]> {
   const members = (await findGroup(client, groupId))?.members ?? []
   if (members.length === 0) return members

@@ -259,7 +259,7 @@ class RetryRun {
     // After a truncation during this run, other dead letters may have the offsets that were read.
     deletableEnd = Math.min(deletableEnd, await verifiedOffset(this.writer, end))
     if (deletableEnd < range.endOffset) await keepOffset(this.writer, queue.name, end)
-    // The leader repeats the check as it deletes. Kafka and earlier releases do not.
+    // The leader repeats the check as it deletes. Kafka does not.
     await deleteRecords(client, [{ ...range, offset: deletableEnd, readEpoch: scan.epochs.before(range.endOffset) }]).catch(
       async (error: unknown) => {
         await keepOffset(this.writer, queue.name, end)

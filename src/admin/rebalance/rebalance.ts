@@ -53,7 +53,7 @@ export function requireBroker({ brokers }: ClusterState, id: NodeId): void {
 }
 
 /**
- * The moves during which a leader that runs Kafka or Odradek up to 0.7.0 refuses acks=all. It caps `min.insync.replicas` at the number of
+ * The moves during which a leader that runs Kafka refuses acks=all. It caps `min.insync.replicas` at the number of
  * replicas, and a new replica raises that cap before it is in sync (Partition.effectiveMinIsr). Empty if the user may not describe the
  * topics' configs.
  */

@@ -54,7 +54,7 @@ async function listKept(client: AdminClient): Promise<{ kept: DeletedTopic[]; do
   } catch (error) {
     if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
     const isDenied = hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')
-    const remedy = isDenied ? 'Upgrade the brokers, or give this login Describe on the cluster.' : 'Try again.'
+    const remedy = isDenied ? 'Give this login Describe on the cluster, or replace the brokers that run Kafka.' : 'Try again.'
     return { kept: [], doubt: { reason: error.message, remedy } }
   }
 }
@@ -77,7 +77,7 @@ function keptLoss(effect: string, kept: readonly DeletedTopic[]): RecordLoss {
   return { ...loss, message: [loss.message, ...advice].join(' ') }
 }
 
-/** Kafka keeps none. Its denial looks like that of an older release, but it lacks the private APIs. */
+/** Kafka keeps none. Its denial looks like that of a missing right, but it lacks the private APIs. */
 async function keepsDeletedTopics(client: AdminClient): Promise<boolean> {
   return (await client.version(apis.describeMirrors)) !== undefined
 }

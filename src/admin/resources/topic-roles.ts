@@ -3,7 +3,7 @@
 //
 // Promise: a topic never counts as a plain one that a file manages if the facts show another use. A name alone proves nothing, so a plain
 // topic called `dlq.orders` stays plain. Two sources show a queue: the settings of its group, and brokers that name the queue of each part.
-// Either one suffices. Kafka and releases up to 0.6.0 name no queues, and ACLs can hide a group or a part. If both sources fail, the
+// Either one suffices. Kafka names no queues, and ACLs can hide a group or a part. If both sources fail, the
 // queue counts as a plain topic. Without the brokers' help, a part is recognized only if its own or its group's settings were read.
 import { assert } from '../../base/assert.ts'
 import { acceptsDeadLetters, deadLetterTopicOf } from '../../config/dead-letter-configs.ts'

@@ -11,7 +11,7 @@ export interface StagedGroups {
   readonly skippingGroups: readonly string[]
   /** False if further groups may have had offsets. */
   readonly isComplete: boolean
-  /** The brokers that run Kafka or an older release, and so keep no offsets. */
+  /** The brokers that run Kafka, and so keep no offsets. */
   readonly unsupported: readonly NodeId[]
 }
 

@@ -89,7 +89,7 @@ export function lossOfRecords(plans: readonly Pick<PartitionPlan, 'mayLoseRecord
 }
 
 export function lossOfOffsets({ isComplete, unsupported, skippingGroups }: Omit<StagedGroups, 'groups'>): RestoreLoss | null {
-  // Brokers of Kafka or an older release have kept no offsets, so waiting for them would not help.
+  // Kafka brokers have kept no offsets, so waiting for them would not help.
   if (!isComplete && unsupported.length === 0) return { kind: 'missing-offsets' }
   if (skippingGroups.length > 0) return { kind: 'skipping-groups', groups: skippingGroups }
   return null

@@ -62,7 +62,7 @@ export interface RestoredTopic {
   readonly otherIds: readonly Uuid[]
   /** The classic, consumer and streams groups whose committed offsets are restored. */
   readonly groups: readonly string[]
-  /** False if some group coordinators were unavailable, or run Kafka or an older release. */
+  /** False if some group coordinators were unavailable, or run Kafka. */
   readonly hasAllGroups: boolean
   /** The partitions that had not reached their end offset when the wait for them ended. */
   readonly pendingPartitions: readonly number[]

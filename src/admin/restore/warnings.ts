@@ -12,8 +12,7 @@ export function restoreWarnings(topic: RestoredTopic): string[] {
     warnings.push(
       `A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with "odradek cluster transaction find-hanging".`,
     )
-  if (!topic.hasAllGroups)
-    warnings.push('Some group coordinators are unavailable, or run Kafka or an older release. Reset the offsets of their groups.')
+  if (!topic.hasAllGroups) warnings.push('Some group coordinators are unavailable, or run Kafka. Reset the offsets of their groups.')
   if (pendingPartitions.length > 0)
     warnings.push(
       `Partition(s) ${pendingPartitions.join(', ')} do not serve all records yet. Check their end offsets with odradek topic describe.`,

@@ -26,7 +26,7 @@ export interface SetAsideEntry extends Omit<SetAsideRange, 'unknownTags'> {
 export interface SetAsideList {
   /** By topic, partition and offset. */
   readonly entries: readonly SetAsideEntry[]
-  /** Brokers that may have more: they are down, have an offline log directory, or run Kafka or an older release. */
+  /** Brokers that may have more: they are down, have an offline log directory, or run Kafka. */
   readonly unavailable: readonly NodeId[]
 }
 

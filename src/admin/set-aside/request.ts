@@ -13,7 +13,7 @@ export async function requestSetAside(
   field: Tagged,
 ): Promise<Message<typeof setAsideResultField.schema>> {
   const result = setAsideResultField.read(await alterDeletedReplicas(client, broker, action, field))
-  if (result === null) throw new AdminError('UNSUPPORTED_VERSION', `Cannot ${action}: broker ${broker} runs Kafka or an older release.`)
+  if (result === null) throw new AdminError('UNSUPPORTED_VERSION', `Cannot ${action}: broker ${broker} runs Kafka.`)
   check(result.errorCode, action, result.errorMessage)
   return result
 }

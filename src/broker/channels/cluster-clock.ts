@@ -129,7 +129,7 @@ export class ClusterClock {
     return intervalMs
   }
 
-  /** Null if the broker does not respond, or runs Kafka or an earlier release. */
+  /** Null if the broker does not respond, or runs Kafka. */
   private async sample(id: NodeId): Promise<Sample | null> {
     const { clock } = this.deps.ports
     const sentAt = clock.mono()

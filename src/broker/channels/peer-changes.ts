@@ -50,7 +50,7 @@ export class PeerChanges {
     }
   }
 
-  /** Returns false if the peer may know more later. Kafka and earlier releases send no report. */
+  /** Returns false if the peer may know more later. Kafka sends no report. */
   private async fillFrom(channel: BrokerChannel, id: NodeId, gap: Gap): Promise<boolean> {
     const request = { includeClusterAuthorizedOperations: false, ...changesRequestField.write(gap) }
     try {

@@ -142,7 +142,7 @@ export class ProgressMonitor {
     return rows
   }
 
-  /** Kafka and older releases ignore the field. */
+  /** Kafka ignores the field. */
   private async askLeader(leader: NodeId, positions: readonly Position[]): Promise<Map<Position, Backlog>> {
     const { brokers, nodeId: replicaId } = this.deps
     const found = new Map<Position, Backlog>()

@@ -118,7 +118,7 @@ export class MetadataPublisher {
       return
     }
     if (view.appliedOffset < lifecycle.brokerEpoch || !hasRegistration(view.image, nodeId, lifecycle.brokerEpoch)) return
-    // Kafka's controllers and older releases admit any broker. All that this broker has acted on must precede its registration.
+    // Kafka's controllers admit any broker. All that this broker has acted on must precede its registration.
     if (!check.admits(view.image, lifecycle.brokerEpoch)) {
       check.blockUnnoticed()
       return this.serveWithoutReplicas()

@@ -8,7 +8,7 @@ import { writeSmall } from '../../log/small-file.ts'
  *
  * A broker epoch beyond the stored position normally shows that Kafka or an older release has acted on later metadata. A broker that stops
  * between its registration and the opening of its replicas leaves such an epoch too, and this marker distinguishes the two. It needs no
- * fsync: without it, the next start sets the logs of deleted topics aside. The position file has no space for it, because older releases
+ * fsync: without it, the next start sets the logs of deleted topics aside. The position file has no space for it, because its readers
  * reject any other content.
  */
 export class RegistrationMarker {

@@ -22,7 +22,7 @@ type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'directories' |
 
 export interface SettingsBackupDeps {
   readonly controller: ControllerRequests
-  /** Whether the active controller is known to run Kafka or an earlier release. */
+  /** Whether the active controller is known to run Kafka. */
   readonly isUnsupported: () => boolean
   /** The broker no longer waits for the controller, although the metadata has not changed. */
   readonly onGivenUp: () => void
@@ -158,8 +158,8 @@ export class SettingsBackup {
     if (lost === null || lost.isGivenUp || isRestored(view.image, lost.id)) return NEVER
     if (deps.isUnsupported()) {
       const message =
-        "The metadata may lack changes of the topics' settings, and the active controller cannot restore them, because it runs Kafka or an " +
-        'earlier release. Check the retention, cleanup.policy, tiering and mirror state of every topic'
+        "The metadata may lack changes of the topics' settings, and the active controller cannot restore them, because it runs Kafka. " +
+        'Check the retention, cleanup.policy, tiering and mirror state of every topic'
       ports.log.write('error', 'settings-not-restored', message)
       lost.isGivenUp = this.lacksCopyForRecovery = true
       deps.onGivenUp()

@@ -101,7 +101,7 @@ export class TimelineCheck {
     log.write('error', 'metadata-conflict', message)
   }
 
-  /** Blocks the broker although the controller has admitted it. That controller runs Kafka or an older release, and cannot recover. */
+  /** Blocks the broker although the controller has admitted it. That controller runs Kafka, and cannot recover. */
   blockUnnoticed(): void {
     const remedy =
       `Bring back the current metadata, or upgrade the controllers to Odradek ${version} and run 'odradek recover metadata'. ` +

@@ -68,7 +68,7 @@ export class RestoreReservations {
       )
       const [result] = response.topics
       if (result === undefined) return null
-      // Kafka and older releases cannot cancel a restore. This broker's metadata decides then, or the log would stay for ever.
+      // Kafka cannot cancel a restore. This broker's metadata decides then, or the log would stay for ever.
       const isUnsupported =
         result.errorCode === ErrorCode.INVALID_REPLICATION_FACTOR || result.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
       const { image } = this.context.view

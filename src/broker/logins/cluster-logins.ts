@@ -66,7 +66,7 @@ export class ClusterLogins implements LoginStore {
 
   async put(request: NewLogin): ReturnType<LoginStore['put']> {
     const { ports, view } = this.context
-    if (!this.isSupported()) return this.notStored('unsupported', 'a broker runs Kafka or an older release')
+    if (!this.isSupported()) return this.notStored('unsupported', 'a broker runs Kafka')
     const { id, secret } = newSecret(ports.entropy)
     const { clientKey, serverKey } = keysOf({ id, secret })
     const { purpose, listener, mechanism, source, principal } = request
@@ -207,7 +207,7 @@ export class ClusterLogins implements LoginStore {
     return (await view.waitForOffset(ports.clock, response.committedOffset, loginWaitMsMax)) ? response : null
   }
 
-  /** Null if no controller responds. That includes Kafka's and those of older releases, which lack the API. */
+  /** Null if no controller responds. That includes Kafka's, which lack the API. */
   private async send(change: Change, options: SendOptions = {}): Promise<Response | null> {
     const { nodeId, console } = this.context.view.config
     const request = { ...change, login: { ...blankLogin, brokerId: nodeId, idleMs: durationOf(console.sessionIdleMs), ...change.login } }

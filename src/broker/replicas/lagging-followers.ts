@@ -13,7 +13,7 @@ export interface FollowerFetch {
   readonly leaderEpoch: Epoch
   readonly fetchOffset: Offset
   readonly logStartOffset: Offset
-  /** Null from Kafka, from an earlier release, and from a follower whose log has passed the end of its compaction state. */
+  /** Null from Kafka, and from a follower whose log has passed the end of its compaction state. */
   readonly compaction: CompactionState | null
 }
 

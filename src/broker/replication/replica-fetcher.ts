@@ -53,7 +53,7 @@ export interface PartitionToFetch extends LogPosition {
 }
 
 interface WithCompactionState {
-  /** The leader's compaction state. Kafka and earlier releases never send it. */
+  /** The leader's compaction state. Kafka never sends it. */
   readonly compaction?: CompactionState
 }
 

@@ -30,7 +30,7 @@ export interface CastVote extends RetentionLimits {
   readonly configOffset: Offset
 }
 
-/** `silent`: the broker did not respond, or lacks the metadata. `unable`: it runs Kafka or an older release, and deletes alone. */
+/** `silent`: the broker did not respond, or lacks the metadata. `unable`: it runs Kafka, and deletes alone. */
 export type Vote = CastVote | 'silent' | 'unable'
 
 export interface Poll {

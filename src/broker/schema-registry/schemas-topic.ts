@@ -89,7 +89,7 @@ export class SchemasTopic {
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
       return error.code === 'EUNSUPPORTED'
-        ? outcome(ErrorCode.UNSUPPORTED_VERSION, `its leader, broker ${leader}, runs Kafka or a release without the registry`)
+        ? outcome(ErrorCode.UNSUPPORTED_VERSION, `its leader, broker ${leader}, runs Kafka`)
         : outcome(ErrorCode.NETWORK_EXCEPTION, `its leader, broker ${leader}, did not respond`)
     }
   }
@@ -137,7 +137,7 @@ export class SchemasTopic {
     if (this.hasOlderController())
       throw new RestError(
         'unavailable',
-        'The active controller runs Kafka or a release without the registry, so no new schema can be stored. Try again after its upgrade.',
+        'The active controller runs Kafka, so no new schema can be stored. Try again after its replacement.',
       )
   }
 }

@@ -124,7 +124,7 @@ test('with an older active controller, reads work and new schemas get a retriabl
   assert.deepEqual(await call('GET /subjects'), [])
   const refusal = await call('POST /subjects/a/versions', avro('A'))
   assert.equal(refusal.error_code, 50002)
-  assert.match(refusal.message, /active controller runs Kafka or a release without the registry/)
+  assert.match(refusal.message, /active controller runs Kafka/)
   assert.deepEqual(await call('GET /subjects'), [])
   versions.mock.restore()
   assert.equal(await codeOf('POST /subjects/a/versions', avro('A')), 200)

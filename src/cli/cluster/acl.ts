@@ -24,7 +24,7 @@ function aclCommand(acl: Command, name: 'list' | 'create' | 'delete', descriptio
     .option('--consumer', 'read and describe on the topics; read on the groups')
     .addOption(listOption('--topic <topic>', "a topic, or '*' (repeatable)"))
     .addOption(listOption('--group <group>', "a group, or '*' (repeatable)"))
-    .addOption(listOption('--queue <queue>', "a queue's topic and group, which cover its parts on brokers after 0.6.0 (repeatable)"))
+    .addOption(listOption('--queue <queue>', "a queue's topic and group, which cover its parts on Odradek brokers (repeatable)"))
     .addOption(listOption('--transactional-id <id>', "a transactional id, or '*' (repeatable)"))
     .addOption(listOption('--delegation-token <id>', "a delegation token, or '*' (repeatable)"))
     .addOption(listOption('--user-principal <User:name>', 'a user as the owner of delegation tokens (repeatable)'))

@@ -192,7 +192,7 @@ async function noteUnderMinIsr(context: Context, moves: readonly Move[]): Promis
   if (names.length === 0) return
   const remedy = 'To avoid that, first lower min.insync.replicas to the current replication factor.'
   const risk = `writes with acks=all to ${partitionList(names)} will fail until the new replicas are in sync.`
-  context.note(`If the leader runs Kafka or Odradek up to 0.7.0, ${risk} ${remedy}`)
+  context.note(`If the leader runs Kafka, ${risk} ${remedy}`)
 }
 
 function noteRatesLeft(context: Context, brokers: readonly NodeId[]): void {

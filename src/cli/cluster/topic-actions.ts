@@ -175,7 +175,7 @@ export async function remove(context: Context, names: readonly string[], flags: 
   if (last !== undefined) throw new CommandError(last)
 }
 
-/** Kafka, an earlier release and a cluster without the protection would delete an internal topic, so a script must confirm that. */
+/** Kafka and a cluster without the protection would delete an internal topic, so a script must confirm that. */
 async function deletionRefusal(context: Context, topic: TopicDescription, { dryRun }: DeleteFlags): Promise<string | null> {
   try {
     await checkDeletable(context.client, topic)

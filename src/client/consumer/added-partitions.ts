@@ -18,7 +18,7 @@ interface TopicState {
   readonly committed: Set<number>
 }
 
-/** Only the first partitions of this many topics carry the digest. It is long, and release 0.6.0 takes such a commit for another client's. */
+/** Only the first partitions of this many topics carry the digest, because it is long. */
 const carriersMax = 4
 const listingTimeoutMs: Millis = 5_000
 
@@ -142,7 +142,7 @@ export class AddedPartitions {
     const { view, subscription } = this
     // A single topic's digest would be deleted with it.
     if (subscription.topics.length < 2 && (subscription.patterns ?? []).length === 0) return new Map()
-    // The largest topics come first, because release 0.6.0 finds `firstAdded` in their other partitions.
+    // All members must use this order, or a topic's owner could leave the digest to a member that leaves it out too.
     const names = this.names.toSorted((a, b) => view.partitionCount(b) - view.partitionCount(a) || (a < b ? -1 : 1))
     const begun = names.flatMap((topic) => {
       const topicId = view.topic(topic)?.id ?? ''

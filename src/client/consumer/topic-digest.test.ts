@@ -136,15 +136,14 @@ test('a restored topic is not new', async (t) => {
   }
 })
 
-test('release 0.6.0 can read all commits but four, and all those of a single topic', async () => {
+test('only the first partitions of the four largest topics carry the digest, and a single topic carries none', async () => {
   const { createTopic, runMember, commits } = await start()
-  const released = /^odradek:(?<clusterId>.+):(?<topicId>[\w-]{22}):(?<leaderEpoch>-?\d+)(?::(?<firstAdded>\d+))?$/
-  const unreadable = async () => (await commits()).flatMap((it) => (released.test(it.metadata) ? [] : `${it.topic}${it.partition}`)).sort()
+  const carriers = async () => (await commits()).flatMap((it) => (it.metadata.includes(';') ? `${it.topic}${it.partition}` : [])).sort()
   await runMember(['a'])
-  assert.deepEqual(await unreadable(), [])
+  assert.deepEqual(await carriers(), [])
   for (const [topic, count] of Object.entries({ c: 1, d: 2, e: 3 })) await createTopic(topic, count)
   await runMember([/^.$/])
-  assert.deepEqual(await unreadable(), ['a0', 'b0', 'd0', 'e0'])
+  assert.deepEqual(await carriers(), ['a0', 'b0', 'd0', 'e0'])
 })
 
 test('a digest is complete or absent', () => {

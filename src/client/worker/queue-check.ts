@@ -79,7 +79,7 @@ export class QueueWarnings {
 /**
  * One broker's view of the queue. The best available source counts:
  * 1. The field QueueStatus of each response, which needs only READ.
- * 2. DescribeConfigs, on Kafka and earlier releases.
+ * 2. DescribeConfigs, on Kafka.
  * 3. If that is refused, the field QueueFeatures: a group that does not start at the earliest offset is not from `queue create`.
  */
 export class QueueCheck {

@@ -46,7 +46,7 @@ export interface ControllerState {
   readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
   readonly shrinks: UnconfirmedShrinks
-  /** The `transferReadinessField` of each broker's last heartbeat. Kafka and earlier releases have no entry. */
+  /** The `transferReadinessField` of each broker's last heartbeat. Kafka has no entry. */
   readonly transferReadiness: Map<NodeId, boolean>
   /** `UnconfirmedTransfers` implements it. */
   readonly transfers: { awaitsLeaderOf(partition: PartitionImage): boolean }

@@ -5,7 +5,7 @@
 // although its lost decision may have committed it in some partitions.
 //
 // The lost records may have given the id to any number of later producers, so the stored epoch no longer tells a zombie from its
-// successor. All of them are fenced with the reserved epoch. Kafka and earlier releases honor that record too: they give the next
+// successor. All of them are fenced with the reserved epoch. Kafka honors that record too: it gives the next
 // InitProducerId a new producer id.
 import { assert, unreachable } from '../../base/assert.ts'
 import { type Epoch, NO_EPOCH, type Timestamp, type TopicPartition } from '../../base/units.ts'

@@ -5,7 +5,7 @@ import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { encodeChecked, readChecked } from '../directory/checked-file.ts'
 import type { LogPorts, PartitionLogOptions } from '../options.ts'
 
-/** Kafka and earlier releases ignore this file. */
+/** Kafka ignores this file. */
 export const compactionFileName = 'odradek-compaction.metadata'
 
 export const neverCompacted: CompactionState = { id: 0, removedBelow: 0, cleanedBelow: 0, cleanedEpoch: NO_EPOCH }

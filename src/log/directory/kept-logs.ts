@@ -29,7 +29,7 @@ type KeptLogsOptions = Pick<PartitionLogOptions, 'shared' | 'producerIdExpiratio
 
 /**
  * The closed logs of one log directory from which a topic can be restored: `-delete` directories with a manifest, and `-stray` directories.
- * Kafka and older releases erase the former when they start. The methods throw DiskError.
+ * Kafka erases the former when it starts. The methods throw DiskError.
  */
 export class KeptLogs {
   private readonly ports: LogPorts

@@ -1,4 +1,4 @@
-// A damage marker tells every replica, and every later leader, that some offsets need another copy. Older releases ignore it.
+// A damage marker tells every replica, and every later leader, that some offsets need another copy.
 //
 //   <partition>/damaged.<start>.<end>[.<id of the corrupt segment>]
 import type { Offset, Uuid } from '../../base/units.ts'

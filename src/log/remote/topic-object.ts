@@ -20,7 +20,7 @@ const topicFields = {
   configs: structs('0+', { name: string('0+'), value: string('0+') }),
   groupOffsets: structs('0+', offsetFields),
 }
-/** Earlier releases ignore these fields, and write none of them. */
+/** The objects of earlier releases lack these fields. */
 const lossFields = {
   /** The id of `__consumer_offsets`, and the last unclean epoch of each of its partitions, when all groups were last read. */
   offsetsTopicId: string('0+'),

@@ -6,7 +6,7 @@ import { brokerError } from './admin-error.ts'
 for (const [code, message, reason, configKeys] of [
   ['INVALID_CONFIG', 'Unknown topic config name: a.b-c', 'unknown-config', ['a.b-c']],
   ['INVALID_CONFIG', 'Unknown group config name: a.b.', 'unknown-config', ['a.b']],
-  ['INVALID_CONFIG', 'Cannot set a.b: broker 2 runs Kafka or an earlier release.', 'config-needs-upgrade', ['a.b']],
+  ['INVALID_CONFIG', 'Cannot set a.b: broker 2 runs Kafka.', 'config-needs-upgrade', ['a.b']],
   ['INVALID_CONFIG', 'share.a must be at most group.share.a.', undefined, ['share.a', 'group.share.a']],
   ['POLICY_VIOLATION', 'Run "odradek config set --cluster a.b=false".', undefined, ['a.b']],
   ['INVALID_REQUEST', 'Unknown topic config name: a.b', undefined, []],

@@ -5,7 +5,7 @@
 //  3. A range that may hold dead jobs is copied only to a destination that has their dead letters. A leader archives a record after it has
 //     written the dead letter, so an end offset of the dead-letter topic that is read after the progress covers them all.
 //  4. The destination stores the start offset and the ranges in one ordinary snapshot, which replaces its state.
-//  5. Kafka and earlier releases skip the private fields, and so report or store only the start offset.
+//  5. Kafka skips the private fields, and so reports or stores only the start offset.
 import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -74,7 +74,7 @@ export async function fetchShareProgress(
 
 interface ValidStart extends TopicPartition {
   readonly errorCode: number
-  /** Missing if the leader runs Kafka or an earlier release. */
+  /** Missing if the leader runs Kafka. */
   readonly offset?: Offset | undefined
 }
 

@@ -1,7 +1,7 @@
 /**
  * A trial handshake shows whether two sets of stores accept each other, and carries no request (decision 0164). The caller names a trial
  * protocol by ALPN. The other node then asks for a certificate whatever its `ssl.client.auth`, sends its verdict as JSON, and closes. Kafka,
- * ZooKeeper and older releases ignore the protocol; they reject a certificate by closing the connection.
+ * ZooKeeper and Kafka ignore the protocol; they reject a certificate by closing the connection.
  */
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'

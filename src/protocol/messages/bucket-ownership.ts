@@ -32,6 +32,6 @@ export const resolveRemoteHistoryResponse = message('ResolveRemoteHistoryRespons
   ...outcome,
   /** Empty if there is nothing to do. */
   histories: structs('0+', { name: string('0+') }),
-  /** For `discard`, the offsets in the affected segments; -1 from an older release. */
+  /** For `discard`, the offsets in the affected segments; -1 if they are not counted. */
   recordCount: int64('0+', { tag: 0, default: -1 }),
 })

@@ -25,7 +25,7 @@ const listedFields = {
   startTimestamp: int64('0+'),
   ageMs: int64('0+'),
   topics: array('0+', 'string'),
-  /** The partitions of `topics`. Releases up to 0.7.0 omit them. */
+  /** The partitions of `topics`. */
   partitionsByTopic: structs('0+', { topic: string('0+'), partitions: array('0+', 'int32') }, { tag: 0 }),
 }
 export type ListedOwner = StructOf<typeof listedFields>

@@ -13,7 +13,7 @@ import type { CodeGrant, Credentials, LoginBody } from './session-view.ts'
 
 export const notStoredCauses: Readonly<Record<NotStored, string>> = {
   'no-quorum': 'the metadata quorum did not confirm it',
-  unsupported: 'a broker runs Kafka or an older release',
+  unsupported: 'a broker runs Kafka',
   limit: "the cluster's limit on stored logins is reached",
   clock: "the nodes' clocks differ too much",
 }

@@ -10,7 +10,7 @@ export const endReasons: Readonly<Record<InvalidCause, string>> = {
   expired: 'The login has expired.',
   'credential-changed': "The login has ended, because the user's password or the listener's settings have changed.",
   'metadata-lost': "The login has ended, because the cluster's metadata was restored.",
-  'older-broker': 'The login is not accepted while a broker runs Kafka or an older release.',
+  'older-broker': 'The login is not accepted while a broker runs Kafka.',
 }
 
 /** The logins that the cluster keeps. This broker has no password or token for them, and connects with the cookie's secret. */

@@ -60,7 +60,7 @@ export class JobRules {
   }
 
   private timeCheck(queue: string, { topic, partition }: TopicPartition, sender: Sender, now: Timestamp): RecordCheck | undefined {
-    // The `queue retry` of earlier releases sends stored time headers back, and one refusal would fail its transaction.
+    // `queue retry` sends a timer's stored time headers back, and one refusal would fail its transaction.
     if (sender.transactionalId === retryIdOf(queue)) return undefined
     const timerPartition = topic === queue ? null : partition
     return (bytes, headersAt, headerCount, timestamp) => {

@@ -147,7 +147,7 @@ test('a broker that missed the deletion closes the connections when it catches u
   await world.until(hasClosed, 30_000)
 })
 
-test('connections are filtered, grouped and limited, and an older broker is named', async () => {
+test('connections are filtered, grouped and limited, and a Kafka broker is named', async () => {
   const wrapHandlers = (all: Handlers, id: number): Handlers => {
     const { listConnections: _list, describeRelease: _release, ...older } = all
     return id === 3 ? older : all
@@ -162,7 +162,7 @@ test('connections are filtered, grouped and limited, and an older broker is name
     entries.map((it) => [it.user, it.clientId, it.softwareName, it.softwareVersion, it.brokers, it.connections, it.port]),
     [['alice', 'x'.repeat(200), 'odradek', version, [1, 2], 4, null]],
   )
-  const message = 'Broker 3 runs Kafka or an older release, which cannot list connections.'
+  const message = 'Broker 3 runs Kafka, which cannot list connections.'
   assert.deepEqual(counts, { total: 6, omitted: 2, failures: [{ broker: 3, message }] })
   const each = await world.run(listConnections(admin, { clientId: 'x'.repeat(300), broker: 2, each: true, limit: 10 }))
   assert.deepEqual(

@@ -253,9 +253,9 @@ test('a topic that is not mirrored prevents a redirect', async () => {
   assert.deepEqual([redirectOf(east.image()), mirrorOf(east.image(), 'orders')], [null, null])
 })
 
-test('a source with an earlier release is refused before the fence', async () => {
+test('a source whose brokers cannot redirect is refused before the fence', async () => {
   const { east, west } = await mirroredSites({ wrapHandlers: ({ syncRedirect: _missing, ...others }) => others })
-  await assert.rejects(redirectTo(west, 'east'), /Kafka or an earlier release/)
+  await assert.rejects(redirectTo(west, 'east'), /cannot redirect clients, because it runs Kafka/)
   assert.equal(mirrorOf(east.image(), 'orders'), null)
 })
 

@@ -93,7 +93,7 @@ test('a retry sends each job once, whenever a second one starts or a broker dies
 })
 
 test('a cancelled retry continues where it stopped, also after its offsets have expired', async (t) => {
-  // As in Kafka and earlier releases.
+  // As in Kafka.
   t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
   const world = await start(1, {}, { 'offsets.retention.minutes': '1', 'offsets.retention.check.interval.ms': '10000' })
   await world.run(createQueue(world.admin(), { name }))

@@ -82,7 +82,7 @@ test('a dead letter and a recovered record are stored, whatever their time heade
       assert.equal(errorName((await send(topic, 0, { [delay]: 'tomorrow', [mark]: 'mail' })).errorCode), 'NONE')
 })
 
-test('the retry of an earlier release may send stored time headers back', async () => {
+test('a retry may send stored time headers back', async () => {
   const { admin, run } = await start()
   const transactions = new RetryTransactions(admin, retryIdOf('jobs'))
   const job = { key: null, value: null, partition: 0, headers: [jobHeader('delay', 'tomorrow')] }

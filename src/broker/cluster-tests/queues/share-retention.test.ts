@@ -443,7 +443,7 @@ test('a compacted topic without the delete policy keeps its finished records', a
   assert.equal(await queue.logStart(), 1)
 })
 
-test('beside brokers of an earlier release nothing is deleted, and the counts are the lag', async () => {
+test('beside Kafka brokers nothing is deleted, and the counts are the lag', async () => {
   const wrapHandlers = ({ describeSharePartitions: _counts, listShareGroupTopics: _groups, ...others }: Handlers) => others
   const queue = await Queue.start({ nodes: 3, wrapHandlers })
   const oldestTimestamp = await queue.produce(3)

@@ -374,7 +374,7 @@ test('a log that an earlier release has cleaned counts as having lost tombstones
   await cluster.assertInSync([1, 3], ['kept=1'])
 })
 
-/** Takes the compaction state out of every fetch. An older leader also accepts any follower, as this one accepts an empty log. */
+/** Takes the compaction state out of every fetch. A Kafka leader also accepts any follower, as this one accepts an empty log. */
 function withoutHistory(older: 'leader' | 'follower'): ClusterWorldOptions {
   const untagged = <T extends Tagged>(it: T): T => ({ ...it, unknownTags: [] })
   return {
@@ -438,7 +438,7 @@ test('the procedure in upgrade.md renews a replica that has already diverged', a
   const cluster = await setUp()
   const { world } = cluster
   await cluster.missTombstone()
-  // Without both files, the leader knows as little as an earlier release.
+  // Without both files, the leader knows as little as Kafka.
   await cluster.configure(ResourceType.TOPIC, 't', { 'min.compaction.lag.ms': '3600000' })
   for (const id of [1, 2]) await world.stop(id)
   for (const id of [1, 2]) {

@@ -120,17 +120,17 @@ test('such a login learns of its own deleted topics, and of nothing else', async
   assert.deepEqual((await world.run(countSettingLoss(admin, { type: 'broker', name: '', changes }))).uncounted, ['other topics'])
 })
 
-/** Kafka and the releases up to 0.7.0 deny the list, as this broker denies a request without the field. */
+/** Kafka denies the list, as this broker denies a request without the field. */
 function denyList(t: TestContext): void {
   t.mock.method(deletedReplicasField, 'isIn', () => false)
 }
 
-test('a creation is drift if older brokers deny the list of deleted topics, and the next run is clean', async (t) => {
+test('a creation is drift if Kafka brokers deny the list of deleted topics, and the next run is clean', async (t) => {
   const { apply, plan } = await startAsTeam()
   denyList(t)
   const orders = file({ topics: { orders: {} } })
   const applied = await apply(orders)
-  assert.match(driftOf(applied), /whether the brokers keep deleted records of orders\..*Upgrade the brokers/)
+  assert.match(driftOf(applied), /whether the brokers keep deleted records of orders\..*replace the brokers that run Kafka/)
   assert.match(applied.warnings.join(), /orders will start empty.*topic restore NAME --keep-as/)
   const { steps, drift, warnings } = await plan(orders)
   assert.deepEqual([steps, drift, warnings], [[], [], []])

@@ -264,7 +264,7 @@ for (const quorum of quorums) {
       assert.deepEqual(cluster.storedIds, before)
     })
 
-    test('logins are neither stored nor accepted while an older broker is unfenced, but can be ended', async (t) => {
+    test('logins are neither stored nor accepted while a Kafka broker is unfenced, but can be ended', async (t) => {
       const cluster = await LoginCluster.start({ quorum })
       const { world } = cluster
       const [key, leaving] = [await cluster.logIn(1), await cluster.logIn(1)]

@@ -303,7 +303,7 @@ export class MirrorPartition {
     committed.next = { intactAt: this.intactAt, offset: hosted.log.logEndOffset }
   }
 
-  /** Kafka and earlier releases send no compaction state. */
+  /** Kafka sends no compaction state. */
   private mayMissTombstones(sourceCompaction: CompactionState | undefined): boolean {
     const { cleanupCompact, deleteRetentionMs } = this.hosted.log.config
     const hasRemovals = sourceCompaction !== undefined && mayMissRemovals(sourceCompaction, this.startedUnder, this.fetchOffset)

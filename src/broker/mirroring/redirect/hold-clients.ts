@@ -32,8 +32,7 @@ export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
     if (hasCode(error, 'UNSUPPORTED_VERSION')) return null
     throw error
   })
-  if (profiles === null)
-    return [blocker('The source cannot redirect clients, because it runs Kafka or an earlier release. Promote without --redirect.')]
+  if (profiles === null) return [blocker('The source cannot redirect clients, because it runs Kafka. Promote without --redirect.')]
   if (source.redirect !== null && (source.redirect.phase === 'steering' || !isOwn(round, source.redirect)))
     return [
       blocker(

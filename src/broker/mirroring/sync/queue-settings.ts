@@ -33,7 +33,7 @@ export function queueSign({ context, source, shareGroups }: SourceRound, name: s
   if (hasQueueSettings || shareGroups.get(name)?.deadLetterTopic !== undefined || localDeadLetterTopic(context, name) !== null)
     return 'strong'
   const hasDeadLetterName = source.topics.has(deadLetterPrefixOf(new Map()) + name)
-  // Kafka and earlier releases do not report a group's dead-letter topic with its offsets.
+  // Kafka does not report a group's dead-letter topic with its offsets.
   if (shareGroups.has(name)) return hasDeadLetterName ? 'strong' : 'weak'
   return keepsJobs && hasDeadLetterName ? 'weak' : null
 }

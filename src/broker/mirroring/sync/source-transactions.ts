@@ -31,7 +31,7 @@ const progress = new WeakMap<AdminClient, { readonly copiedAt?: Millis; readonly
 
 /**
  * The transactions that are ongoing or lack markers in any of the topics; null selects all. With `abort`, their producers must abort too,
- * but are not fenced. Returns null if a broker runs Kafka or an earlier release.
+ * but are not fenced. Returns null if a broker runs Kafka.
  */
 export function openTransactions(
   client: AdminClient,

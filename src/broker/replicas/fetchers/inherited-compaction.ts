@@ -14,7 +14,7 @@ interface Fetched {
  * Gives a follower's log the compaction state of the records that it is about to append (decision 0160). Returns false if the
  * follower must discard its log instead. Throws DiskError, MalformedError.
  *
- * A leader that sends its compaction state has made that decision itself. Kafka and earlier releases send none, so any compacted offset may have held
+ * A leader that sends its compaction state has made that decision itself. Kafka sends none, so any compacted offset may have held
  * a tombstone or marker, as for a mirror. Only a copy that began empty in this leader epoch continues past one.
  */
 export function inheritCompactionState(ports: Ports, partition: HostedPartition, fetched: Fetched, records: Buffer): boolean {

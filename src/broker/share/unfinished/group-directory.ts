@@ -17,7 +17,7 @@ export interface GroupDirectoryDeps {
 
 export interface ShareGroupsByTopic {
   readonly groupIds: ReadonlyMap<Uuid, readonly string[]>
-  /** False if a coordinator is down, is loading, or runs Kafka or an earlier release. */
+  /** False if a coordinator is down, is loading, or runs Kafka. */
   readonly isComplete: boolean
 }
 

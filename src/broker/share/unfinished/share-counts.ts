@@ -77,7 +77,7 @@ export class ShareCounts {
       delayed: delayed + unstable.delayed,
       retrying: Math.min(delayed, retrying),
       running: held,
-      // A coordinator that runs Kafka or an earlier release stores no outcomes.
+      // A coordinator that runs Kafka stores no outcomes.
       outcomes: progress.outcomes ?? loaded?.outcomes() ?? noOutcomes,
       archiving,
       finishedBelow: progress.finishedBelow,

@@ -129,7 +129,7 @@ export class TimerProgress {
     const broker = [...view.image.brokers.all()].find(lacksQueueControl)
     if (broker === undefined || !this.logLimiterOf('unsupported').admit(ports.clock.mono())) return
     const message =
-      `The delayed jobs of queue ${quoted(groupId)} can be late or repeat, because broker ${broker.id} runs Kafka or an earlier release. ` +
+      `The delayed jobs of queue ${quoted(groupId)} can be late or repeat, because broker ${broker.id} runs Kafka. ` +
       'Upgrade, replace or unregister that broker.'
     ports.log.write('warn', 'queue-timers-unsupported', message, { groupId })
   }

@@ -56,7 +56,7 @@ export class BucketOwner {
   private waitsUntil: Millis | null = null
   private renewAt: Millis = 0
   private seen = { sequence: 0, access: '' }
-  /** Stands in for the metadata's field while some nodes run a release without claims. */
+  /** Stands in for the metadata's field while some nodes cannot claim (`allNodesClaim`). */
   private unrecordedRival = ''
 
   constructor(context: Context, store: ObjectStore, controller: ControllerRequests) {
@@ -131,7 +131,7 @@ export class BucketOwner {
 
   /**
    * Resolves with a claim that began after the call, so no earlier snapshot of the cluster has it. Concurrent calls share one.
-   * Null while some nodes run a release without claims.
+   * Null while some nodes cannot claim.
    */
   claim(): Promise<Stamp | null> {
     return (this.nextClaim ??= this.oneAtATime.run(async () => {

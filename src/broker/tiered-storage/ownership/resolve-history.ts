@@ -43,7 +43,7 @@ export async function resolveHistory(deps: Deps, { action, topic, validateOnly }
     histories: names.map((name) => ({ name })),
     recordCount,
   })
-  if (!allNodesClaim(image)) return invalid('A registered node has no remote store, or runs an earlier release. Upgrade or unregister it.')
+  if (!allNodesClaim(image)) return invalid('A registered node has no remote store, or runs Kafka. Configure, replace or unregister it.')
   try {
     if (action === 'take-over') return resolved([await deps.owner.takeOver({ validateOnly })].filter((it) => it !== null))
     if (action !== 'discard') return invalid('The action is unknown.')

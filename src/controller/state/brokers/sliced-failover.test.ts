@@ -9,7 +9,7 @@ import { slicedFailoverFeature } from './sliced-failover.ts'
 const kafkaFeatures = supportedFeatures.map(({ name, min, max }) => ({ name, minSupportedVersion: min, maxSupportedVersion: max }))
 const assignments = Array.from({ length: 15 }, (_, at) => (at % 3 === 0 ? [2, 1] : [1, 1 + (at % 3)]))
 
-/** Without `isSliced`, one of the two controllers runs an earlier release. */
+/** Without `isSliced`, one of the two controllers runs Kafka. */
 function setUp({ isSliced = true, elr = true } = {}) {
   const controller = new TestController({ elr, settings: { failoverSliceSize: 2 } }).up(1, 2, 3)
   for (const controllerId of [100, 101]) {
@@ -102,7 +102,7 @@ for (const elr of [true, false]) {
   })
 }
 
-test('a failover is completed even if a controller of an earlier release was active in between', () => {
+test('a failover is completed even if a Kafka controller was active in between', () => {
   const { controller, changed, fence } = setUp()
   fence(1)
   controller.pass(250)

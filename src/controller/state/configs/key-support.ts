@@ -43,10 +43,7 @@ function queueControlRefusal(
 ): Outcome {
   const broker = [...image.brokers.all()].find(isTooOld)
   if (broker === undefined) return done
-  return refused(
-    'INVALID_CONFIG',
-    `Cannot set ${name}: broker ${broker.id} runs Kafka or an earlier release. Upgrade, replace or unregister that broker first.`,
-  )
+  return refused('INVALID_CONFIG', `Cannot set ${name}: broker ${broker.id} runs Kafka. Upgrade, replace or unregister that broker first.`)
 }
 
 /**

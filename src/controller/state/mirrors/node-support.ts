@@ -1,4 +1,4 @@
-// Kafka and earlier releases ignore mirror states, so their brokers would accept writes to mirrors and to fenced topics.
+// Kafka ignores mirror states, so its brokers would accept writes to mirrors and to fenced topics.
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isWritable, linksOf, mirroringFeature, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { RegisteredFeature } from '../../../metadata/session-times.ts'
@@ -15,5 +15,5 @@ export function usesMirroring(image: ClusterImage): boolean {
 export function unsupportedNodeRefusal(image: ClusterImage): Outcome | null {
   const node = [...image.brokers.all(), ...image.controllers.all()].find((it) => !supportsMirroring(it))
   if (node === undefined) return null
-  return refused('INVALID_REQUEST', `Node ${node.id} runs Kafka or a release without mirroring. Upgrade, replace or unregister it first.`)
+  return refused('INVALID_REQUEST', `Node ${node.id} runs Kafka. Replace or unregister it first.`)
 }

@@ -61,7 +61,7 @@ test('a preferred election after a new order of replicas waits for the leader to
   assert.equal(leaderAfter(controller, 250), 2)
 })
 
-test('that election waits at most 60 s, and not at all for a leader of an earlier release', () => {
+test('that election waits at most 60 s, and not at all for a Kafka leader', () => {
   const controller = unready(100)
   reassign(controller, [2, 1, 3])
   assert.equal(leaderAfter(controller, 59_000), 1)
@@ -138,7 +138,7 @@ test('the removal of a leader can be cancelled while the other replicas are belo
   assert.deepEqual(placement(controller), { leader: 1, replicas: [2, 3, 1], removingReplicas: [] })
 })
 
-test('a cancellation ends at once if the leader runs an earlier release, or the original replicas are below the minimum ISR', () => {
+test('a cancellation ends at once if the leader runs Kafka, or the original replicas are below the minimum ISR', () => {
   const earlier = ledByNewReplica()
   reassign(earlier, null)
   assert.deepEqual(placement(earlier), { leader: 2, replicas: [2, 3], removingReplicas: [] })

@@ -2,7 +2,7 @@ import type { Millis, NodeId, Uuid } from '../../../base/units.ts'
 import type { StorageReport } from '../../../protocol/repair-fields.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 
-/** A broker that ignores this many requests runs Kafka or an earlier release. */
+/** A broker that ignores this many requests runs Kafka. */
 const unansweredMax = 3
 const reportAgeMsMax: Millis = 60_000
 

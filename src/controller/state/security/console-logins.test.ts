@@ -22,7 +22,7 @@ function setUp() {
   return { controller, send, stored: () => loginIdsOf(controller.follower) }
 }
 
-test('a malformed request, or one beside an unfenced older broker, stores nothing', () => {
+test('a malformed request, or one beside an unfenced Kafka broker, stores nothing', () => {
   const { controller, send, stored } = setUp()
   for (const fields of [{ purpose: 'other' }, { mechanism: 'GSSAPI' }, { source: '' }, { brokerId: 9 }, { idleMs: -1 }])
     assert.equal(send(LoginOperation.create, idOf(1), fields), ErrorCode.INVALID_REQUEST, JSON.stringify(fields))

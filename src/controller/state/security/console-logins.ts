@@ -87,7 +87,7 @@ function change(image: ClusterImage, logins: Logins, request: Request, now: Time
 function create(image: ClusterImage, logins: Logins, { id, login }: Request, times: { now: Timestamp; expiresAt: Timestamp }): Outcome {
   const broker = image.brokers.byId(login.brokerId)
   if (!isLoginId(id) || !hasKnownKinds(login) || broker === undefined) return refused('INVALID_REQUEST', 'The login is malformed.')
-  if (!brokersSupportLogins(image)) return refused('UNSUPPORTED_VERSION', 'A broker runs Kafka or a release without stored logins.')
+  if (!brokersSupportLogins(image)) return refused('UNSUPPORTED_VERSION', 'A broker runs Kafka.')
   // The broker repeats the request if the previous controller has resigned.
   if (logins.has(id)) return done
   const isBrowser = login.purpose === 'browser'

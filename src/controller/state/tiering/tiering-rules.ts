@@ -41,7 +41,7 @@ function supportProblem(image: ClusterImage, key: string): string | null {
   const disabled = 'Tiered Storage functionality is disabled in the broker'
   if (key.startsWith('local.')) return `${disabled}: use ${key.replace('local.', '')} in place of ${key}.`
   return (
-    `${disabled}. Topic cannot be configured with remote log storage. Node ${node.id} has no store, or runs Kafka or an earlier release. ` +
+    `${disabled}. Topic cannot be configured with remote log storage. Node ${node.id} has no store, or runs Kafka. ` +
     'Set remote.log.storage.system.enable=true and odradek.remote.storage.url on every broker.'
   )
 }

@@ -22,7 +22,7 @@ export interface Replica {
   /** A `starting` broker has registered and is still fenced. */
   readonly status: 'active' | 'starting' | 'down'
   /**
-   * The broker's reports, of any partition. `none`: it is not active, or runs Kafka or an earlier release. `finished`: it still ran
+   * The broker's reports, of any partition. `none`: it is not active, or runs Kafka. `finished`: it still ran
    * `reportWaitMs` after it had begun and this log could be asked for, so a log that it has not reported is corrupt or offline.
    */
   readonly reporting: 'none' | 'begun' | 'finished'

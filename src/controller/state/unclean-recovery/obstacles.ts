@@ -42,7 +42,7 @@ export function adviceFor({ kind, brokers }: Obstacle): string {
   if (kind === 'down') return `${names} is down. Start it`
   if (kind === 'disks missing')
     return `the last in-sync replicas were on ${names}, and their log directories are missing or offline. Mount the original volume and restart the broker`
-  return `${names} does not report its log. The replica is offline or corrupt, or the broker runs Kafka or an earlier release. Repair or upgrade it`
+  return `${names} does not report its log. The replica is offline or corrupt, or the broker runs Kafka. Repair or replace it`
 }
 
 /** If the metadata names none, every replica that is not being added counts. */

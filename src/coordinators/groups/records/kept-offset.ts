@@ -1,5 +1,4 @@
-// Odradek's only record type in `__consumer_offsets`. Older releases skip an unknown type, and so does every Kafka release that can read
-// version 4 of an offset.
+// Odradek's only record type in `__consumer_offsets`. Every Kafka release that can read version 4 of an offset skips an unknown type.
 import { bool, int32, int64, message, type Message, string, uuid } from '../../../protocol/schema.ts'
 
 const recordType = 21_400

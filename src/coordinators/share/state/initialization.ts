@@ -7,7 +7,7 @@
  * Promise: a request with a version replaces only a state with an older version, so it applies once, and never after a later request. That
  * holds when a group is deleted and created again, although its state epochs restart. No earlier leader replaces the state of a later one.
  *
- * Beyond that: Kafka and earlier releases send no version, and versions from different logs of `__consumer_offsets` have no order. Then only
+ * Beyond that: Kafka sends no version, and versions from different logs of `__consumer_offsets` have no order. Then only
  * the state epoch is compared, and a repeated offset reset within one epoch applies again. A request that finds no state always applies.
  */
 import { assert } from '../../../base/assert.ts'

@@ -243,7 +243,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     return null
   }
 
-  /** For Kafka and earlier releases, which skip the field, the record changes nothing. */
+  /** For Kafka, which skips the field, the record changes nothing. */
   private budgetChangeOf(entry: Entry, budget: StoredBudget): ShareStateChange {
     const { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = entry.state
     const unchanged = { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [] }

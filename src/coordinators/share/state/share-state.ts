@@ -29,7 +29,7 @@ export interface StateInitialization {
   readonly finished?: readonly FinishedRange[]
   /** Set if the partition's leader resets the state. A later leader fences the reset. */
   readonly logEpochs?: LogEpochs | undefined
-  /** Missing if the sender runs Kafka or an earlier release. */
+  /** Missing if the sender runs Kafka. */
   readonly version?: StateVersion | undefined
 }
 
