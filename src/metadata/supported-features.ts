@@ -37,21 +37,17 @@ export const supportedFeatures: readonly FeatureRange[] = [
 ]
 
 /**
- * Brokers register it, and it is never finalized. Level 1 is a queue's pause and the rules for timer topics.
- * At level 2, a broker also moves delayed jobs, decides where a failed job waits, and applies a queue's rate limit.
+ * Brokers register it, and it is never finalized. Such a broker moves delayed jobs, decides where a failed job waits, and applies a
+ * queue's pause and rate limit. Kafka does none of that.
  */
 export const queueControlFeature = { name: 'odradek.queue.control', minSupportedVersion: 0, maxSupportedVersion: 2 } as const
-
-export function lacksQueueControl({ features }: { readonly features: readonly { readonly name: string }[] }): boolean {
-  return !features.some((it) => it.name === queueControlFeature.name)
-}
 
 interface Registered {
   readonly features: readonly { readonly name: string; readonly maxSupportedVersion: number }[]
 }
 
 export function runsTimers({ features }: Registered): boolean {
-  return features.some((it) => it.name === queueControlFeature.name && it.maxSupportedVersion >= 2)
+  return features.some((it) => it.name === queueControlFeature.name && it.maxSupportedVersion >= queueControlFeature.maxSupportedVersion)
 }
 
 /** Fenced brokers count too, because they can return and lead a queue. */

@@ -487,8 +487,7 @@ export const privateFields = {
   WorkerClaims: {
     messages: ['ShareFetchRequest'],
     sender: 'worker',
-    meaning:
-      'The jobs that the worker has started under an earlier session or leader. A worker up to 0.7.0 also claims a suspect before it starts it.',
+    meaning: 'The jobs that the worker has started under an earlier session or leader.',
   },
   ClaimResults: {
     messages: ['ShareFetchResponse'],

@@ -17,7 +17,7 @@ export const workerClaimsField = new TaggedField(bundledTags, 'WorkerClaims', {
     deliveryCount: int16('0+'),
     /** Of the record's batch. After an unclean election, the offset may belong to another record. */
     leaderEpoch: int32('0+'),
-    /** Only workers up to 0.7.0 set it. Leaders up to 0.7.0 count the first crash of such a job. */
+    /** Always false. `suspectRequestField` names the running suspect. */
     runsAlone: bool('0+'),
   }),
 })
@@ -40,5 +40,5 @@ export const suspectRequestField = new TaggedField(bundledTags, 'SuspectRequest'
   runningClaim: int32('0+'),
 })
 
-/** Beside `claimResultsField`: the leader knows `suspectRequestField`. */
+/** Beside `claimResultsField`: whether suspects wait for a worker with the permit. */
 export const suspectStatusField = new TaggedField(bundledTags, 'SuspectStatus', { areWaiting: bool('0+') })

@@ -289,7 +289,7 @@ export async function supported(
     if (error.reason !== 'unknown-config' && error.reason !== 'config-needs-upgrade')
       throw new AdminError(error.code, error.message + limitAdvice(refused))
     if (refused.name === rateLimitKey)
-      throw new AdminError(error.code, `${error.message} A queue's rate limit needs a release after Odradek 0.6.0 on every node.`)
+      throw new AdminError(error.code, `${error.message} A queue's rate limit needs Odradek on every node.`)
     if (!consequences.has(refused.name))
       throw new AdminError(error.code, `${error.message} A queue needs Odradek, or Kafka 4.4 or later, on every node.`)
     missing.push(refused.name)

@@ -82,7 +82,7 @@ export async function brokersKeepHandled(client: AdminClient, name: string): Pro
   }
 }
 
-/** Kafka and earlier releases expire the transaction's offset. Handled letters that are still in the topic would then be dead again. */
+/** Kafka expires the transaction's offset. Handled letters that are still in the topic would then be dead again. */
 export async function keepOffset(client: AdminClient, name: string, at: RetryPosition): Promise<void> {
   const [, groupId] = retryGroupsOf(name)
   const topics = [

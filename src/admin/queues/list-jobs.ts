@@ -156,7 +156,7 @@ class JobListing {
       if (found === null && it.errorCode === ErrorCode.NONE)
         throw new AdminError(
           'UNSUPPORTED_VERSION',
-          `Cannot list the jobs of queue ${queue}: the leader of ${nameOf(it)} runs an earlier release. Upgrade it.`,
+          `Cannot list the jobs of queue ${queue}: the leader of ${nameOf(it)} does not list jobs. Upgrade it.`,
         )
       if (topic === queue && reason.endsWith('AUTHORIZATION_FAILED')) check(it.errorCode, `list the jobs of queue ${queue}`)
       if (found === null || found.hasBlocked) addTo(this.omitted, found === null ? reason : 'behind an open transaction', nameOf(it))

@@ -30,6 +30,6 @@ export async function setGroupPaused(client: AdminClient, groupId: string, pause
     await changeConfigs(client, { type: 'group', name: groupId, changes: [{ name: pausedKey, ...change }] })
   } catch (error) {
     if (!hasCode(error, 'INVALID_CONFIG') || !error.configKeys.includes(pausedKey)) throw error
-    throw new AdminError(error.code, `${error.message} A pause needs Odradek 0.6.0 or later on every node.`)
+    throw new AdminError(error.code, `${error.message} A pause needs Odradek on every node.`)
   }
 }

@@ -66,5 +66,5 @@ async function clusterTime(client: AdminClient): Promise<Timestamp> {
   const median = times[(times.length - 1) >> 1]
   if (median !== undefined) return median
   for (const it of outcomes) if (it.status === 'rejected') throw it.reason
-  throw new AdminError('UNSUPPORTED_VERSION', 'The brokers cannot end back-offs, because they run Kafka or Odradek 0.6.0 or earlier.')
+  throw new AdminError('UNSUPPORTED_VERSION', 'The brokers cannot end back-offs, because they run Kafka.')
 }

@@ -49,7 +49,7 @@ export type QueuePlan =
   | { readonly situation: 'already-absent' }
   /** Refused: `absent` names a plain topic. */
   | { readonly situation: 'not-a-queue' }
-  /** `absent` deletes the queue. Older brokers name no parts, so the deletion itself finds and counts its topics again. */
+  /** `absent` deletes the queue. Kafka names no parts, so the deletion itself finds and counts its topics again. */
   | { readonly situation: 'removal'; readonly topics: readonly string[] }
   /** The topic is created, with each other missing part. `options` are those of the group. */
   | ({ readonly situation: 'new-queue'; readonly options: ConfigLayer } & Updates)

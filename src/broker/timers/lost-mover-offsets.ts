@@ -1,4 +1,4 @@
-// A coordinator that runs Kafka or release 0.5.0 lets the movers' offsets expire. The next mover then moves the retained records again.
+// A coordinator that runs Kafka lets the movers' offsets expire. The next mover then moves the retained records again.
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -29,7 +29,7 @@ export function lostOffsetCheck(client: AdminClient, queue: string, gate: Releas
     }
     const first = await firstOffsetSince(0)
     if (first === null) return void checkedAt.set(partition, clock.mono())
-    // An older coordinator sends no time.
+    // Kafka sends no time.
     const now = gate.now() ?? Math.floor(clock.wall())
     const firstRecent = await firstOffsetSince(Math.max(0, now - timerDelayMs(partition) - offsetsRetentionMsMin))
     checkedAt.set(partition, clock.mono())

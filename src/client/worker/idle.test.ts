@@ -90,7 +90,7 @@ test('an idle worker polls and sends a heartbeat every 5 s, and starts a job at 
   assert.deepEqual(codes, [])
 })
 
-for (const [name, field] of Object.entries({ 'an older broker': idlePollsField, Kafka: queueFeaturesField })) {
+for (const [name, field] of Object.entries({ 'a broker that promises no idle polls': idlePollsField, Kafka: queueFeaturesField })) {
   test(`${name} gets only short polls`, async (t) => {
     for (const it of new Set([idlePollsField, field])) t.mock.method(it, 'read', () => null)
     const { work, wait } = await start()

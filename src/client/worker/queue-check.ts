@@ -64,7 +64,7 @@ export class QueueWarnings {
 
   onUnverified(): void {
     const { group } = this.subscription
-    const text = `Cannot verify that queue ${group} exists; without it, failed jobs are dropped. On Kafka or a release before 0.6.0,`
+    const text = `Cannot verify that queue ${group} exists; without it, failed jobs are dropped. On Kafka,`
     this.report('QUEUE_UNVERIFIED', `${text} the check needs DESCRIBE_CONFIGS on group ${group}.`)
   }
 

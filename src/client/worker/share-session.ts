@@ -104,8 +104,6 @@ const claimDelayMsMax: Millis = 250
 const claimRetryMs: Millis = 20
 /** The slots of a fetch whose broker is silent for this long go to other brokers. */
 const reservationMs: Millis = 250
-/** An older leader delivers returned suspects again at once. */
-const suspectPauseMs: Millis = 100
 const errorPauseMs = { someFailed: 20, starting: 100 }
 /** The errors of a partition whose state the group coordinator has not initialized yet. */
 const startingCodes: ReadonlySet<number> = new Set([
@@ -146,8 +144,6 @@ export class ShareSession {
   hasQueueFeatures = false
   /** The broker has reported that the group has `share.auto.offset.reset=earliest`. */
   startsAtEarliest = false
-  /** The leader passes over suspects, and counts the interruptions of the running one. */
-  knowsSuspects = false
   /** The queue's rate limit. */
   jobsPerMsMax = Infinity
   /** After a failure: the pause before the next session. */
@@ -186,8 +182,6 @@ export class ShareSession {
   private mayRenew = true
   private knowsClaims = false
   private hasWaitingSuspects = false
-  /** An older leader delivers these first, so a fetch must ask for more to reach other jobs. */
-  private returnedSuspects = 0
   private hasAbandoned = false
   private claimNotBefore: Millis = -Infinity
   /** No lock needs a renewal, or expires, before these times. */
@@ -267,13 +261,6 @@ export class ShareSession {
     if (claims.length > 0) this.onMain(this.requestJobs(0, 0, [], now, claims))
   }
 
-  /** Takes the suspects of the latest fetch for which the process has no permit. */
-  returnSuspects(jobs: readonly HeldJob[], now: Millis): void {
-    for (const job of jobs) this.finish(job, 'returned')
-    this.returnedSuspects = jobs.length
-    if (jobs.length > 0) this.fetchNotBefore = Math.max(this.fetchNotBefore, now + suspectPauseMs)
-  }
-
   fetch(maxRecords: number, now: Millis): void {
     if (this.queue.isStale(now)) return this.onMain(this.describeQueue())
     if (!this.queue.mayAcquire) return this.onMain(this.requestJobs(0, 0, [], now))
@@ -281,7 +268,7 @@ export class ShareSession {
     if (!this.isDrained) this.reservation = { count: maxRecords, until: now + reservationMs }
     const outcomes = this.hasQueueFeatures ? [] : this.takeOutcomes()
     const waitMs = this.isDrained && outcomes.length === 0 ? this.pollMs(now) : 0
-    this.onMain(this.requestJobs(maxRecords + this.returnedSuspects, waitMs, outcomes, now))
+    this.onMain(this.requestJobs(maxRecords, waitMs, outcomes, now))
   }
 
   /** Ends an idle poll with an empty renewal. That follows the poll on its connection, and so cannot overtake it. */
@@ -537,10 +524,8 @@ export class ShareSession {
     this.hasQueueFeatures = features !== null
     this.startsAtEarliest = features?.startsAtEarliest === true
     this.knowsClaims = claimed !== null
-    const suspects = suspectStatusField.read(response)
-    this.knowsSuspects = suspects !== null
     // The leader looks at its partitions only in a fetch for records.
-    if (maxRecords > 0) this.hasWaitingSuspects = suspects?.areWaiting === true
+    if (maxRecords > 0) this.hasWaitingSuspects = suspectStatusField.read(response)?.areWaiting === true
     const idlePollMs = Math.min(idlePoll.maxMs, Math.floor(response.acquisitionLockTimeoutMs * idlePoll.lockShare))
     this.idlePollMs = idlePollsField.read(response) === null ? 0 : idlePollMs
     return claimed

@@ -2,11 +2,10 @@
 // @needs only-cpu
 // @seconds 20
 import assert from 'node:assert/strict'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import type { SimulatedProcess } from '../../base/simulated-process.ts'
 import { sleep } from '../../base/time-slices.ts'
-import { suspectRequestField, suspectStatusField } from '../../protocol/share-claims.ts'
 import { startCluster } from '../fixture.test.ts'
 import type { Job } from '../types.ts'
 import { SuspectPermit } from './suspect-permit.ts'
@@ -97,32 +96,25 @@ async function start({ concurrency = 10, partitions = 1, timeout = undefined as 
   }
 }
 
-function useOlderLeader(t: TestContext): void {
-  for (const field of [suspectRequestField, suspectStatusField]) t.mock.method(field, 'read', () => null)
-}
-
-for (const leader of ['current', 'older']) {
-  test(`a process runs one suspect at a time over all its queues, while other jobs continue (${leader} leader)`, async (t) => {
-    if (leader === 'older') useOlderLeader(t)
-    const { world, until, send, spawn, makeSuspects, started, completed } = await start({ concurrency: 4 })
-    for (const queue of queues) await send(queue, repeat(queue, 4))
-    await makeSuspects(8)
-    let [running, runningMax] = [0, 0]
-    await spawn(async ({ value }, { host }) => {
-      if (String(value) === 'quick') return
-      runningMax = Math.max(runningMax, (running += 1))
-      await sleep(host, 3_000)
-      running -= 1
-    })
-    await world.clock.advance(1_000)
-    for (const queue of queues) await send(queue, repeat('quick', 10))
-    await until(() => completed.length === 20, 1_000)
-    assert.deepEqual(completed, repeat('quick', 20))
-    await until(() => completed.length === 28, 26_000)
-    assert.equal(runningMax, 1)
-    assert.match(started.filter((it) => it !== 'quick').join(''), /^(abababab|babababa)$/)
+test('a process runs one suspect at a time over all its queues, while other jobs continue', async () => {
+  const { world, until, send, spawn, makeSuspects, started, completed } = await start({ concurrency: 4 })
+  for (const queue of queues) await send(queue, repeat(queue, 4))
+  await makeSuspects(8)
+  let [running, runningMax] = [0, 0]
+  await spawn(async ({ value }, { host }) => {
+    if (String(value) === 'quick') return
+    runningMax = Math.max(runningMax, (running += 1))
+    await sleep(host, 3_000)
+    running -= 1
   })
-}
+  await world.clock.advance(1_000)
+  for (const queue of queues) await send(queue, repeat('quick', 10))
+  await until(() => completed.length === 20, 1_000)
+  assert.deepEqual(completed, repeat('quick', 20))
+  await until(() => completed.length === 28, 26_000)
+  assert.equal(runningMax, 1)
+  assert.match(started.filter((it) => it !== 'quick').join(''), /^(abababab|babababa)$/)
+})
 
 for (const [end, count, exits, reason] of [
   ['kill', 1, 6, /may have crashed/],
@@ -200,15 +192,6 @@ test('a suspect that has lost its lock keeps the permit until its handler ends',
   await world.clock.advance(15_000)
   assert.deepEqual(started, ['first'])
   await until(() => started.length === 2, 20_000)
-})
-
-test('an older leader counts no early crash of a suspect, and still ends the poison job', async (t) => {
-  useOlderLeader(t)
-  const { send, supervise, completed, dead } = await start()
-  await send('a', ['poison', 'healthy', 'healthy'])
-  const handle: Handler = ({ value }, { host, kill }) => (String(value) === 'poison' ? (kill(), never) : sleep(host, 500))
-  const exits = await supervise(handle, () => dead.length + completed.length === 3)
-  assert.deepEqual([completed, dead, exits], [['healthy', 'healthy'], ['poison'], 12])
 })
 
 test('a suspect keeps the permit through a reset connection, and its crashes still count', async () => {

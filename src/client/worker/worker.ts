@@ -460,7 +460,7 @@ export class Worker {
     }
     const returnAt = this.clock.mono() + slotWaitMsMax
     const uncaughtCount = this.deps.scope.options.tracker?.uncaughtCount()
-    this.suspects.onFetched(session, jobs, this.clock.mono())
+    this.suspects.onFetched(session, jobs)
     for (const job of jobs) if (job.isOpen) this.waiting.push({ job, session, returnAt, uncaughtCount })
     this.startJobs()
   }
@@ -502,7 +502,7 @@ export class Worker {
     this.onFailure(entry, new OdradekError('HANDLER_TIMED_OUT', text))
   }
 
-  private readonly mayStart = ({ job }: Entry): boolean => this.suspects.mayStart(job) && !this.isStillRunning(job)
+  private readonly mayStart = ({ job }: Entry): boolean => !this.isStillRunning(job)
 
   private takeWaiting(): Entry | undefined {
     const at = this.hasPermit() ? this.waiting.findIndex(this.mayStart) : -1
@@ -580,13 +580,13 @@ export class Worker {
 
   /**
    * The job may have caused the close, for example by a rejection or a failed health check, and must not do so for ever. The worker cannot
-   * distinguish that from a deploy, so the leader counts the interruptions. An older leader lets only crashes end a suspect.
+   * distinguish that from a deploy, so the leader counts the interruptions.
    */
   private interrupt({ job, session, uncaughtCount, returnAt }: Entry, error?: unknown): void {
     if (!session.hasQueueFeatures) return session.finish(job, 'retried', error)
     job.isInterrupted = !job.isInterruption(error) || this.clock.mono() < returnAt + longJobMs
     const hasCrashed = uncaughtCount !== this.deps.scope.options.tracker?.uncaughtCount()
-    if (hasCrashed || (job.isInterrupted && job.isSuspect && !session.knowsSuspects)) session.abandon(job)
+    if (hasCrashed) session.abandon(job)
     else session.finish(job, 'returned')
   }
 

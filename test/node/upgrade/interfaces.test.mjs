@@ -41,7 +41,7 @@ const interfaces = {
 }
 
 /** Each has an upgrade step in the changelog. */
-const removed = { 'log events': ['disk-block-size-unknown'] }
+const removed = { 'log events': ['disk-block-size-unknown', 'transactions-unavailable'] }
 
 for (const [what, namesOf] of Object.entries(interfaces))
   test(`this build has the ${what} of ${version}`, { skip: withoutHistory(commit) }, async (t) => {

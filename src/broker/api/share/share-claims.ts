@@ -15,7 +15,7 @@ export function applyClaims(
   awaitsQueue: boolean,
 ): number[] {
   const { groupId, memberId } = session
-  const claims = sent.map((it, at) => (at === suspects?.runningClaim ? { ...it, runsAlone: true } : it))
+  const claims = sent.map((it, at) => ({ ...it, runsAlone: at === suspects?.runningClaim }))
   for (const it of formerMemberIds.slice(-formerMembersMax)) if (it !== memberId) deps.shares.supersede(groupId, it)
   const results = new Map<object, number>()
   for (const [key, own] of grouped(claims, partitionKeyOf)) {

@@ -142,7 +142,7 @@ test('a long search returns a cursor, and continues from it', async () => {
   }
 })
 
-test('an offline partition, an earlier release and a wrong cursor do not look like an empty queue', async (t) => {
+test('an offline partition, a leader without the list and a wrong cursor do not look like an empty queue', async (t) => {
   const { world, list, send } = await start({ partitions: 3, replicationFactor: 1 }, 3)
   for (const partition of [0, 1, 2]) await send([String(partition)], { partition })
   await assert.rejects(list('waiting', { cursor: 't' }), { code: 'INVALID_REQUEST' })
@@ -151,5 +151,5 @@ test('an offline partition, an earlier release and a wrong cursor do not look li
   const { jobs, warnings } = await list('waiting')
   assert.deepEqual([jobs.map((it) => it.value), warnings], [['0', '2'], ['The list may lack jobs of jobs-1 (LEADER_NOT_AVAILABLE).']])
   t.mock.method(jobRangesField, 'write', () => ({}))
-  await assert.rejects(list('waiting'), /runs an earlier release/)
+  await assert.rejects(list('waiting'), /does not list jobs/)
 })

@@ -4,7 +4,7 @@ import { quoted } from '../../../base/log-text.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { isWritable } from '../../../metadata/mirrors.ts'
-import { lacksQueueControl } from '../../../metadata/supported-features.ts'
+import { runsTimers } from '../../../metadata/supported-features.ts'
 import { moverGroupOf, timerDelayMs, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { BrokerChannel } from '../../channels/broker-channel.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
@@ -126,7 +126,7 @@ export class TimerProgress {
   /** The controller admits such a broker, because a refusal would prevent a rollback. */
   private maybeWarnOfOlderBroker(groupId: string): void {
     const { view, ports } = this.context
-    const broker = [...view.image.brokers.all()].find(lacksQueueControl)
+    const broker = [...view.image.brokers.all()].find((it) => !runsTimers(it))
     if (broker === undefined || !this.logLimiterOf('unsupported').admit(ports.clock.mono())) return
     const message =
       `The delayed jobs of queue ${quoted(groupId)} can be late or repeat, because broker ${broker.id} runs Kafka. ` +

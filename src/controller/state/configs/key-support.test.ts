@@ -76,6 +76,6 @@ test('a rate limit needs brokers that apply it, and its removal does not', () =>
   const set = (value: string | null) => alter(controller, ResourceType.GROUP, 'odradek.share.rate.limit', value)
   controller.register(1, { features: [queueControlFeature] })
   assert.equal(set('10/1m'), ErrorCode.NONE)
-  controller.register(2, { features: [{ ...queueControlFeature, maxSupportedVersion: 1 }] })
+  registerKafka(controller, 2)
   assert.deepEqual([set('20/1m'), set(null)], [ErrorCode.INVALID_CONFIG, ErrorCode.NONE])
 })

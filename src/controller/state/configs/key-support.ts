@@ -3,13 +3,14 @@ import { type ConfigResource, ResourceType } from '../../../metadata/configs-ima
 import { rateLimitKey } from '../../../config/queue-rate-limit.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
-import { lacksQueueControl, runsTimers, SHARE_VERSION } from '../../../metadata/supported-features.ts'
+import { runsTimers, SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState } from '../state.ts'
 import { pausedKey, timersKey, timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 import { formerNamesKey } from '../../../protocol/queues/layout.ts'
 import { parseRetryNow, retryNowKey } from '../../../protocol/queues/retry-now.ts'
 
+const queueControlKeys = [timersKey, timersPendingKey, pausedKey, rateLimitKey, formerNamesKey, retryNowKey]
 const deadLetterPrefix = 'errors.deadletterqueue.'
 /** The level of `share.version` with which Kafka 4.4.0 adds dead-letter topics. */
 const deadLetterShareVersion = 2
@@ -22,11 +23,9 @@ export function unsupportedKeyRefusal(
   value: string | null,
 ): Outcome {
   if (value === null || type === ResourceType.BROKER) return done
-  if (name === timersKey || name === pausedKey) return queueControlRefusal(state, name)
   const obstacle = name === retryNowKey ? retryNowObstacle(state, resource, value) : null
   if (obstacle !== null) return refused('INVALID_CONFIG', `Cannot run the retrying jobs of queue ${resource} now: ${obstacle}.`)
-  if ([timersPendingKey, rateLimitKey, formerNamesKey, retryNowKey].includes(name))
-    return queueControlRefusal(state, name, (it) => !runsTimers(it))
+  if (queueControlKeys.includes(name)) return queueControlRefusal(state, name)
   return name.startsWith(deadLetterPrefix) ? deadLetterRefusal(state, name) : done
 }
 
@@ -35,15 +34,11 @@ function retryNowObstacle({ image }: ControllerState, queue: string, value: stri
   return isWritable(mirrorOf(image, queue)) ? null : 'its topic is read-only here. Use the active site'
 }
 
-/** Another broker would ignore a pause or a rate limit, or repeat delayed jobs by letting the movers' offsets expire. */
-function queueControlRefusal(
-  { image }: ControllerState,
-  name: string,
-  isTooOld: (broker: BrokerImage) => boolean = lacksQueueControl,
-): Outcome {
-  const broker = [...image.brokers.all()].find(isTooOld)
+/** Kafka would ignore a pause or a rate limit, or repeat delayed jobs by letting the movers' offsets expire. */
+function queueControlRefusal({ image }: ControllerState, name: string): Outcome {
+  const broker = [...image.brokers.all()].find((it) => !runsTimers(it))
   if (broker === undefined) return done
-  return refused('INVALID_CONFIG', `Cannot set ${name}: broker ${broker.id} runs Kafka. Upgrade, replace or unregister that broker first.`)
+  return refused('INVALID_CONFIG', `Cannot set ${name}: broker ${broker.id} runs Kafka. Replace or unregister that broker first.`)
 }
 
 /**

@@ -52,9 +52,9 @@ test("the controller's metadata decides a first use, not the broker's request", 
   assert.equal(controller.image.configs.of(ResourceType.GROUP, 'q').has(timersPendingKey), false)
 })
 
-test('a timer topic cannot be left to first use while a broker is older', () => {
+test('a timer topic cannot be left to first use while a broker runs no timers', () => {
   const { controller, alter } = setUp()
-  controller.register(3, { features: [{ ...queueControlFeature, maxSupportedVersion: 1 }] })
+  controller.register(3)
   assert.equal(alter({ other: { [timersPendingKey]: 'true' } }, ResourceType.GROUP), ErrorCode.INVALID_CONFIG)
 })
 

@@ -87,7 +87,7 @@ function withSuspects(count: number, own: Partial<SharePartitionSettings> = {}) 
   return { core, fetch, wait, crash }
 }
 
-test('a fetch passes over 2,000 suspects, takes one with the permit, and takes all for an older worker', () => {
+test('a fetch passes over 2,000 suspects, takes one with the permit, and takes all for another client', () => {
   const { core, fetch } = withSuspects(2_000)
   assert.deepEqual([core.availableSuspects, core.nextFetchOffset(0, 'none')], [2_000, 2_000])
   assert.deepEqual([fetch('none'), fetch('one'), fetch('one'), fetch('all')], [[[2_000, 2_000]], [[0, 0]], [[1, 1]], [[2, 1_999]]])

@@ -99,7 +99,7 @@ export interface AcquireRequest {
   readonly suspects?: SuspectMode
 }
 
-/** The suspects that a fetch takes. With `one`, the worker has its process's permit. `all`, the default, is for older workers and other clients. */
+/** The suspects that a fetch takes. With `one`, the worker has its process's permit. `all`, the default, is for other clients. */
 export type SuspectMode = 'none' | 'one' | 'all'
 
 /** A worker's request to continue a delivery. */
