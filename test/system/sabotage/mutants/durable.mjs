@@ -79,8 +79,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'controller/state/brokers/broker-registration.ts',
-        find: 'hasDirectory(key) ? evidenceOf(key.topicId) : undefined',
-        replace: 'evidenceOf(key.topicId)',
+        find: 'hasDirectory(key) && isClaimed(key.topicId)',
+        replace: 'isClaimed(key.topicId)',
       },
     ],
     detectors: controller,
