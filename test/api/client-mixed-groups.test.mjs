@@ -41,8 +41,8 @@ const libraries = {
     await consumer.run({ eachMessage: async ({ topic, message }) => onRecord({ topic, value: message.value }) })
     return { owned: () => owned, stop: () => consumer.disconnect() }
   },
-  'platformatic 1': platformaticMember(platformatic1),
-  'platformatic 2': platformaticMember(platformatic2),
+  'platformatic-1': platformaticMember(platformatic1),
+  'platformatic-2': platformaticMember(platformatic2),
   async odradek(bootstrapServers, group, { onRecord, onError, options }) {
     const client = await connect({ bootstrapServers, onError })
     const consumer = client.consume({ group, topics, ...options }, onRecord)
@@ -87,7 +87,7 @@ async function changeAndReturn(cluster, other, options) {
 test('a mixed group stays even', { concurrency: true }, async (t) => {
   const cluster = await startCluster({ topics: Object.fromEntries(topics.map((it) => [it, { partitions: 1 }])) })
   t.after(() => cluster.stop())
-  const runs = ['kafkajs', 'platformatic 1', 'platformatic 2'].flatMap((other) =>
+  const runs = ['kafkajs', 'platformatic-1', 'platformatic-2'].flatMap((other) =>
     [{ groupProtocol: 'classic' }, {}].map((it) =>
       t.test(`${other}, ${it.groupProtocol ?? 'default'} protocol`, () => changeAndReturn(cluster, other, it)),
     ),
