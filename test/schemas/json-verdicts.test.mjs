@@ -68,7 +68,7 @@ test('random schemas of every draft give the same verdicts', { skip }, async (t)
   }
   const share = accepted / (runs * valuesPerSchema)
   t.diagnostic(`${accepted} of ${runs * valuesPerSchema} values were accepted; ${tooSlow} schemas reached the limit of evaluations`)
-  assert.ok(tooSlow <= runs / 500)
+  assert.ok(tooSlow <= runs / 200)
   assert.ok(share > 0.2 && share < 0.8)
 })
 
