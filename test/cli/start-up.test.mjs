@@ -106,10 +106,10 @@ test('both threads of a node save a code cache that V8 accepts in another proces
     await until(`the cache of ${name} is valid`, () => new CachedScript(join(dist, 'app', name), directory).state === 'loaded')
 })
 
-test('the bundles require no package that is only an ES module, which Jest would refuse', () => {
-  const bundles = readdirSync(join(dist, 'app')).filter((name) => name.endsWith('-bundle.js'))
-  // The bundler wraps lines inside strings too.
-  const texts = bundles.map((name) => readFileSync(join(dist, 'app', name), 'utf8').replaceAll('\\\n', ''))
+test('the CommonJS libraries require no package that is only an ES module, which Jest would refuse', () => {
+  const texts = ['api', 'client', 'kafkajs', 'opentelemetry', 'testing'].map((name) =>
+    readFileSync(join(dist, 'app', `${name}.cjs`), 'utf8'),
+  )
   const calls = texts.flatMap((text) => text.match(/\brequire\(\s*"[@\w][^":]*"\)/g) ?? [])
   assert.ok(calls.length > 0)
   execFileSync(process.execPath, ['--no-experimental-require-module', '--eval', calls.join(';')], { cwd: root })

@@ -12,7 +12,6 @@ export function oauthBearerExchanges(
   readonly validator: Promise<JwtValidator>
   readonly keysProblem: () => string | null
 } {
-  // jose is only an ES module. In the bundle, a static import would become a `require`, which Jest cannot load.11.
   const loading = Promise.all([import('jose'), import('./jwt-validator.ts')])
   let loaded: JwtValidator | null = null
   const validator = loading.then(([jose, { JwtValidator }]) => (loaded = new JwtValidator(jose, ports, settings)))
