@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { esbuild } from './compile.mjs'
 import { dist, root } from './paths.mjs'
 
@@ -59,7 +58,10 @@ function bundleForCodeCache(build, entry, exports) {
   )
 }
 
-/** Part of the bundles, because Jest cannot require ES modules, and loading them would slow every start. The first imports the others. */
+/**
+ * Part of the bundles, because Jest cannot require ES modules, and loading them would slow every start. The first imports the others.
+ * These are the portable files: the package's variants for Node need a global TextDecoder, which Jest's jsdom environment lacks.
+ */
 const textDecoder = ['encoding-lite', 'single-byte', 'utf8', 'utf16'].map((it) => `@exodus/bytes/${it}.js`)
 
 /** The directories of `odradek`, `odradek/client`, `odradek/kafkajs`, `odradek/opentelemetry` and `odradek/testing`. */
@@ -92,7 +94,7 @@ export function bundle() {
       entryPoints: entries.map((name) => join(dist, name)),
       bundle: true,
       packages: 'external',
-      alias: Object.fromEntries(textDecoder.map((it) => [it, fileURLToPath(import.meta.resolve(it))])),
+      alias: Object.fromEntries(textDecoder.map((it) => [it, join(root, 'node_modules', it)])),
       format: 'esm',
       platform: 'node',
       target: 'node26',

@@ -87,7 +87,7 @@ for (const WHEN of runsAllVariants ? ['before', 'after'] : ['before']) {
 for (const environment of runsAllVariants ? ['jsdom', 'node'] : ['jsdom']) {
   test(`in Jest's ${environment} environment, the client ignores fake timers and has every codec`, async () => {
     const jest = [node, join(tools, 'jest/bin/jest.js'), `--env=${environment}`, `--testTimeout=${timeoutMs}`]
-    assert.match(await run([...jest, '--runTestsByPath', 'jest.spec.cjs']), /Tests: +3 passed, 3 total/)
+    assert.match(await run([...jest, '--runTestsByPath', 'jest.spec.cjs']), /Tests: +4 passed, 4 total/)
   })
 }
 
