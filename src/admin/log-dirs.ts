@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -109,5 +108,5 @@ export async function listInLogDirs<Item>(
 }
 
 export function partitionsByTopic(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
-  return [...grouped(partitions, (it) => it.topic)].map(([topic, own]) => ({ topic, partitions: own.map((it) => it.partition) }))
+  return [...Map.groupBy(partitions, (it) => it.topic)].map(([topic, own]) => ({ topic, partitions: own.map((it) => it.partition) }))
 }

@@ -1,5 +1,4 @@
 // Lets a cluster whose metadata went back in time continue with the logs that its brokers hold (decision 0106).
-import { grouped } from '../base/grouped.ts'
 import type { NodeId, Uuid } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { AdminError, check, hasCode } from '../network/client/admin-error.ts'
@@ -75,11 +74,11 @@ async function listLogs(client: AdminClient, broker: BrokerDescription): Promise
 
 function storedTopicsOf(lists: readonly BrokerLogs[]): StoredTopic[] {
   const logs = lists.flatMap(({ broker, logs: own }) => own.map((it) => ({ ...it, broker })))
-  return [...grouped(logs, (it) => it.topicId)].map(([topicId, ofTopic]) => ({
+  return [...Map.groupBy(logs, (it) => it.topicId)].map(([topicId, ofTopic]) => ({
     name: ofTopic[0]?.topic ?? '',
     topicId,
     sizeBytes: ofTopic.reduce((sum, it) => sum + it.sizeBytes, 0),
-    partitions: [...grouped(ofTopic, (it) => it.partition)].map(([partition, replicas]) => ({
+    partitions: [...Map.groupBy(ofTopic, (it) => it.partition)].map(([partition, replicas]) => ({
       partition,
       latestEpoch: Math.max(...replicas.map((it) => it.latestEpoch)),
       holders: [...new Set(replicas.map((it) => it.broker))],

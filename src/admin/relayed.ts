@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts'
 import type { NodeId } from '../base/units.ts'
 import type { QuorumState } from './health/cluster-state.ts'
 
@@ -11,7 +10,7 @@ export function reportsByController<T extends { readonly nodeId: NodeId; readonl
   reports: readonly T[],
 ): (readonly [NodeId, T | null])[] {
   const voters = quorum.kind === 'kraft' ? quorum.voters.map((it) => it.id) : []
-  const relayed = grouped(reports, (it) => it.nodeId)
+  const relayed = Map.groupBy(reports, (it) => it.nodeId)
   return [...new Set([...voters, ...relayed.keys()])].flatMap((id) => {
     const own = relayed.get(id) ?? []
     const reached = own.find((it) => it.failure === null)

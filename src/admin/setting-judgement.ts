@@ -7,7 +7,6 @@
 // Beyond the promise: a failure after the facts were read, the moment between two changes of one set, and a leader that runs Kafka while
 // a reassignment copies the partition.
 import { assert, unreachable } from '../base/assert.ts'
-import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName } from '../base/units.ts'
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from '../config/layers.ts'
 import type { ConfigLayer } from '../config/primitives.ts'
@@ -94,7 +93,7 @@ export function judgeSettings(facts: SettingFacts): SettingFinding[] {
   const { changes } = facts
   const brokers: Brokers = new Map(Array.from(facts.brokers, ([id, layers]) => [id, brokerChange(changes, id, layers)]))
   const cases = [...facts.topics.flatMap((it) => topicCases(changes, brokers, it)), ...newTopicCases(changes, brokers)]
-  const alike = grouped(cases, ({ situation, resource, minIsr }) => JSON.stringify([situation, resource, minIsr]))
+  const alike = Map.groupBy(cases, ({ situation, resource, minIsr }) => JSON.stringify([situation, resource, minIsr]))
   const findings = [...alike.values()].map(findingOf)
   const isStop = (it: SettingFinding): boolean => it.kind === 'stops-writes'
   return [...findings.filter(isStop), ...findings.filter((it) => !isStop(it)), ...ineffective(facts)]

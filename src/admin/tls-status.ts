@@ -1,5 +1,4 @@
 // The certificates that the nodes have loaded, which can differ from their files.
-import { grouped } from '../base/grouped.ts'
 import type { CertificateSummary, StoreDescription, StoreProblem } from '../base/tls-settings.ts'
 import type { NodeId, Timestamp } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
@@ -83,7 +82,7 @@ async function askBroker(client: AdminClient, nodeId: NodeId): Promise<{ own: Tl
 
 /** Merges the reports of each node. Pure. */
 export function summarizeTls(reports: readonly TlsReport[], now: Timestamp): NodeTls[] {
-  return [...grouped(reports, (it) => it.nodeId)].map(([id, own]) => summarizeNode(id, own, now)).sort((a, b) => a.id - b.id)
+  return [...Map.groupBy(reports, (it) => it.nodeId)].map(([id, own]) => summarizeNode(id, own, now)).sort((a, b) => a.id - b.id)
 }
 
 function summarizeNode(id: NodeId, reports: readonly TlsReport[], now: Timestamp): NodeTls {
@@ -114,7 +113,7 @@ function groupStores(stores: readonly StoreDescription[]): StoreGroup[] {
     all.map(({ subject, issuer, fingerprint, expiresAt }) => ({ subject, issuer, fingerprint, expiresAt }))
   const keyOf = (it: StoreDescription): string =>
     [it.certificates, it.trusted].map((all) => all.map((one) => one.fingerprint).sort()).join('/')
-  return [...grouped(stores, keyOf).values()].map((group) => ({
+  return [...Map.groupBy(stores, keyOf).values()].map((group) => ({
     owners: [...new Set(group.map((it) => it.owner))],
     certificates: plain(group[0]?.certificates ?? []),
     trusted: plain(group[0]?.trusted ?? []),

@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts'
 import { type Millis, type Offset, partitionName } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
@@ -118,7 +117,7 @@ export async function leaderSizes(client: AdminClient, topics: readonly TopicDes
   const all = topics.flatMap(({ name, partitions }) => partitions.map(({ partition, leader }) => ({ topic: name, partition, leader })))
   const sizes = new Map<string, PartitionSizes>()
   await Promise.all(
-    [...grouped(all, (it) => it.leader)].map(async ([leader, own]) => {
+    [...Map.groupBy(all, (it) => it.leader)].map(async ([leader, own]) => {
       if (leader === null) return
       try {
         const logs = await describeLogs(client, leader, own, { ...briefWait(client), retry: false })

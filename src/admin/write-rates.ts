@@ -1,5 +1,4 @@
 // Measures the writes to a broker's leader partitions from outside, because Kafka's protocol has no request for traffic counters.
-import { grouped } from '../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -30,7 +29,7 @@ export async function sampleLogs(
   timeoutMs: Millis,
 ): Promise<LogSample | null> {
   const options = { timeoutMs, retry: false }
-  const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
+  const topics = [...Map.groupBy(partitions, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, timestamp: latestTimestamp })),
   }))

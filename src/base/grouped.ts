@@ -1,10 +1,3 @@
-/** Groups items by key, keeping the input order of keys and items. `Map.groupBy` needs a newer Node. */
-export function grouped<T, K>(items: Iterable<T>, keyOf: (item: T) => K): ReadonlyMap<K, readonly T[]> {
-  const groups = new Map<K, T[]>()
-  for (const item of items) addTo(groups, keyOf(item), item)
-  return groups
-}
-
 /** Groups only neighbours with the same key, so that the order of all items stays. */
 export function groupedRuns<T, K>(items: Iterable<T>, keyOf: (item: T) => K): [T, ...T[]][] {
   const runs: [T, ...T[]][] = []
@@ -14,13 +7,6 @@ export function groupedRuns<T, K>(items: Iterable<T>, keyOf: (item: T) => K): [T
     else runs.push([item])
   }
   return runs
-}
-
-/** Appends to the list of a key, creating the list if necessary. */
-export function addTo<T, K>(lists: Map<K, T[]>, key: K, item: T): void {
-  const list = lists.get(key)
-  if (list === undefined) lists.set(key, [item])
-  else list.push(item)
 }
 
 /** The number of items with each key, in the input order of the keys. */

@@ -3,10 +3,9 @@
  * would discard that error, which may be a FatalError.
  */
 export function replyTo<Reply>(submit: (respond: (reply: Reply) => void) => void): Promise<Reply> {
-  let respond: (reply: Reply) => void
-  const replied = new Promise<Reply>((resolve) => (respond = resolve))
+  const { promise: replied, resolve: respond } = Promise.withResolvers<Reply>()
   try {
-    submit((reply) => respond(reply))
+    submit(respond)
     return replied
   } catch (error) {
     return Promise.reject(error instanceof Error ? error : new Error(String(error)))

@@ -326,13 +326,13 @@ class OpenClient {
     const timeoutMs = timeout === undefined ? undefined : Number(timeout)
     const scope = new HandlerScope(this.budget, { tracker, tracer, timeoutMs })
     const subscriber = create(outsideHandlers({ ...reporter, onError }, tracker), scope)
-    let onClosed = (): void => {}
-    void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
+    const closed = Promise.withResolvers<void>()
+    void this.during(closed.promise)
     const closeWithin = async (withinMs: Millis): Promise<void> => {
       signal?.removeEventListener('abort', onAbort)
       await subscriber.close(withinMs)
       if (this.subscribers.delete(closeWithin)) scope.close()
-      onClosed()
+      closed.resolve()
     }
     const awaitsCallers = (): boolean => scope.hasOnlyClosingCalls && !subscriber.hasUnstoredOutcomes
     const close = (given?: CloseOptions): Promise<void> =>

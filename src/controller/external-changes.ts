@@ -1,5 +1,4 @@
 // Changes that other programs request through ZooKeeper. Each becomes the admin request that a client would send.
-import { grouped } from '../base/grouped.ts'
 import { messageOf } from '../base/log-text.ts'
 import type { TopicPartition } from '../base/units.ts'
 import type { ExternalChange, IgnoredZnode } from '../metadata/external-change.ts'
@@ -89,7 +88,7 @@ function securityCommandFor(change: Extract<ExternalChange, { kind: `${string}${
 }
 
 function byTopic<T extends TopicPartition>(partitions: readonly T[]): readonly (readonly [string, readonly T[]])[] {
-  return [...grouped(partitions, (it) => it.topic)]
+  return [...Map.groupBy(partitions, (it) => it.topic)]
 }
 
 /** Encodes and decodes the request, which applies the defaults and the range checks of the wire format. */

@@ -47,7 +47,7 @@ interface Registered {
 }
 
 export function runsTimers({ features }: Registered): boolean {
-  return features.some((it) => it.name === queueControlFeature.name && it.maxSupportedVersion >= queueControlFeature.maxSupportedVersion)
+  return features.some((it) => it.name === queueControlFeature.name && it.maxSupportedVersion >= 2)
 }
 
 /** Fenced brokers count too, because they can return and lead a queue. */

@@ -1,5 +1,4 @@
 // Recognizes the steps of a switch between sites in the changes of the metadata, for the console's timeline.
-import { grouped } from '../base/grouped.ts'
 import type { Redirect } from '../protocol/messages/redirects.ts'
 import type { ClusterChanges } from './changes.ts'
 import { ResourceType } from './configs-image.ts'
@@ -45,7 +44,7 @@ export class SwitchTracker {
     if (configs?.length === 0) return []
     const changed = configs?.filter((it) => it.type === ResourceType.TOPIC).map((it) => it.name)
     const steps = (changed ?? [...this.mirrors.keys(), ...image.topics.names()]).flatMap((it) => this.topicStep(image, it) ?? [])
-    const merged = [...grouped(steps, (it) => `${it.type} ${it.subject}`).values()].flatMap((same) =>
+    const merged = [...Map.groupBy(steps, (it) => `${it.type} ${it.subject}`).values()].flatMap((same) =>
       same.slice(0, 1).map((first) => ({ ...first, topics: same.flatMap((it) => it.topics) })),
     )
     return [...merged, ...this.redirectSteps(image)]

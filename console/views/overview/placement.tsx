@@ -2,7 +2,6 @@
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { ClusterOverview, Placement as Partition } from '../../../src/admin/http/api/cluster.ts'
-import { grouped } from '../../../src/base/grouped.ts'
 import { count, plural } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
 import { Card, Empty } from '../../ui/index.ts'
@@ -28,7 +27,7 @@ function widthOf(topic: string, columns: number): number {
 function wrapped(partitions: readonly Partition[], widthMax: number): Partition[][] {
   const parts: Partition[][] = []
   let used = Infinity
-  for (const [topic, own] of grouped(partitions, (it) => it.topic)) {
+  for (const [topic, own] of Map.groupBy(partitions, (it) => it.topic)) {
     const width = widthOf(topic, own.length)
     if (used + width > widthMax) {
       parts.push([])
@@ -81,7 +80,7 @@ function WrappedCells({ brokers, partitions }: { brokers: readonly Broker[]; par
 function Cells({ brokers, partitions }: { brokers: readonly Broker[]; partitions: readonly Partition[] }) {
   return (
     <div class="placement-cells">
-      {[...grouped(partitions, (it) => it.topic)].map(([topic, own]) => {
+      {[...Map.groupBy(partitions, (it) => it.topic)].map(([topic, own]) => {
         const leaders = own.map((it) => `partition ${it.partition}: ${it.leader === null ? 'none' : `broker ${it.leader}`}`)
         return (
           <div key={topic} class="placement-topic" style={{ '--columns': String(own.length), minWidth: `${widthOf(topic, own.length)}px` }}>

@@ -3,7 +3,7 @@ import { unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { freeMemory } from '../../base/free-memory.ts'
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { type Millis, NO_UUID, partitionName, type Timestamp } from '../../base/units.ts'
 import { neverCompacted } from '../../log/compaction/compaction-state.ts'
@@ -127,7 +127,7 @@ export class Copier {
     const sizeMax = Math.min(partitionsPerFetchMax, Math.ceil(small.length / connections))
     const groups = [
       ...open.filter((it) => !isSmall(it)).map((it) => [it]),
-      ...[...grouped(small, (it) => this.view.leaderOf(it.copy).id).values()].flatMap((own) => [...chunked(own, sizeMax)]),
+      ...[...Map.groupBy(small, (it) => this.view.leaderOf(it.copy).id).values()].flatMap((own) => [...chunked(own, sizeMax)]),
     ].values()
     const work = async (connection: string): Promise<void> => {
       for (const group of groups) await this.copyGroup(group, connection)
@@ -365,7 +365,7 @@ export class Copier {
       minBytes: 1,
       maxBytes,
       topics: Array.from(
-        grouped(routes, (it) => it.job.copy.topic),
+        Map.groupBy(routes, (it) => it.job.copy.topic),
         ([topic, own]) => ({
           topic,
           topicId: own[0]?.job.copy.topicId ?? NO_UUID,

@@ -1,5 +1,4 @@
 // Reads the end of each log for a cut: the transactional batches, and the offset commits in `__consumer_offsets`.
-import { grouped } from '../../base/grouped.ts'
 import { NO_UUID, type Offset, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { decodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
 import type { AdminClient, PartitionResult } from '../../network/client/admin-client.ts'
@@ -63,7 +62,7 @@ export async function scanLogs(client: AdminClient, partitions: readonly Rounds[
 
 function fetchOnce(client: AdminClient, cursors: readonly Cursor[]) {
   return client.toLeaders(cursors, async (leader, own, attempt): Promise<(PartitionResult & { records: Buffer | null })[]> => {
-    const topics = [...grouped(own, (it) => it.topic)].map(([topic, all]) => ({
+    const topics = [...Map.groupBy(own, (it) => it.topic)].map(([topic, all]) => ({
       topic,
       partitions: all.map((it) => ({ partition: it.partition, fetchOffset: it.offset, partitionMaxBytes: partitionBytesMax })),
     }))

@@ -2,7 +2,6 @@
 //
 // The promise: the list has the drops of each series' newest backup, and each names a backup that exists. For a manifest of a release up to
 // 0.7.0, which has no list, drops.ts finds them now. It has no timestamps for that, so it misses deletions in queues and under a limited retention.
-import { grouped } from '../../base/grouped.ts'
 import type { Offset } from '../../base/units.ts'
 import { moverGroupOf } from '../../protocol/queues/job-timers.ts'
 import { type ComparedBackup, type DropHistory, dropKey, type EarlierTopic, nextDrops, noEvidence, notRestored, topicKey } from './drops.ts'
@@ -28,7 +27,7 @@ export function withTopicsOf(earlier: readonly EarlierTopic[], backup: ReadBacku
   const { id, clusterId } = backup
   const topics = new Map(earlier.map((it) => [topicKey(it, it), it]))
   const formerIds = new Map(backup.formerTopics?.map((it) => [topicKey(it, backup), it.backupId]))
-  const offsets = grouped(backup.groupOffsets, (it) => it.topic)
+  const offsets = Map.groupBy(backup.groupOffsets, (it) => it.topic)
   for (const topic of backup.topics) {
     const key = topicKey(topic, backup)
     const lastCopyId = hasRecords(topic) ? id : (formerIds.get(key) ?? topics.get(key)?.lastCopyId)
@@ -49,7 +48,7 @@ function finishedBelow(topic: BackupTopic, offsets: readonly BackupGroupOffset[]
 
 /** The drops of each topic and kind, in their order. */
 export function dropsByTopic(drops: readonly StoredDrop[]): (readonly StoredDrop[])[] {
-  return [...grouped(drops, (it) => topicKey(it, it) + it.kind).values()]
+  return [...Map.groupBy(drops, (it) => topicKey(it, it) + it.kind).values()]
 }
 
 /** The form in a manifest. A topic that loses records before every run adds only one id for each backup that still exists. */

@@ -10,7 +10,6 @@
 // - A clock that is behind makes expiry a drop. One that is ahead hides a deletion under a limited retention, as a missing timestamp does.
 // - A leader knows only its own deletions of finished jobs. After a failover, those of the previous leader can be a drop.
 import { assert } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { NO_UUID, type Offset, partitionName, type Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -70,7 +69,7 @@ export const noEvidence: DropEvidence = {
 
 /** The earlier drops that still hold, and then the new ones. */
 export function nextDrops(history: DropHistory, backup: ComparedBackup, evidence: DropEvidence): StoredDrop[] {
-  const removed = grouped(removedRanges(history, backup), (it) => it.topic)
+  const removed = Map.groupBy(removedRanges(history, backup), (it) => it.topic)
   const found = pairsOf(history, backup).flatMap(([earlier, later]) =>
     later === undefined ? topicDrop(earlier, backup, evidence) : recordDrops(earlier, later, removed.get(earlier), backup, evidence),
   )

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -35,7 +34,7 @@ export async function listBackups(store: ObjectStore, deps: BackupDeps): Promise
 /** Reads the newest manifest of each series, and some earlier ones if it has no list of drops. */
 export async function listDrops(store: ObjectStore, deps: BackupDeps, backups: readonly BackupSummary[]) {
   const repository = new Repository(store, deps)
-  const series = [...grouped(backups, seriesOf).values()]
+  const series = [...Map.groupBy(backups, seriesOf).values()]
   const listedIds = backups.map((it) => it.id)
   const withoutList = new Set<string>()
   const read = (countOf: (series: string) => number) => {

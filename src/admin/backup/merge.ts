@@ -9,7 +9,6 @@
 //   5. A pack or a merged piece with dead bytes is rewritten once it is a day old.
 //   6. A damaged source costs a new copy of its partition. Any other failure of the store only leaves the rewrites to the next run.
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { StoreError } from '../../base/object-store.ts'
@@ -54,7 +53,7 @@ class Merger {
     const partitions = copies.map((copy) => ({ copy, ...copy.stored }))
     const rewrites = planRewrites(partitions, this.run, new Set(copies.flatMap((it) => this.discardedKeys(it))))
     // Moved pieces have outlived their neighbours, so they get packs of their own, which are likely to last.
-    const groups = [...grouped(rewrites, (it) => it.reason).values()].flatMap((own) => [...packed(own, (it) => sizeOf(it.sources))])
+    const groups = [...Map.groupBy(rewrites, (it) => it.reason).values()].flatMap((own) => [...packed(own, (it) => sizeOf(it.sources))])
     await forEachConcurrently(groups, objectsAtOnce, async (group) => {
       if (this.failures.length === 0) await this.rewrite(group).catch((error: unknown) => this.failures.push(error))
     })

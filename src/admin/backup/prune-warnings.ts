@@ -1,13 +1,12 @@
 // Explains the backups that `prune` keeps although the user may expect them to go.
 import { unreachable } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { catalogKey } from './keys.ts'
 import { type Defect, isFuture, type Keep, type RetentionFacts, type StoredBackup, timerIntervalMsMax } from './retention.ts'
 import { isWorse, lossText, seriesOf } from './series.ts'
 
 export function keepWarnings(keeps: readonly Keep[], { backups, now }: Pick<RetentionFacts, 'backups' | 'now'>): string[] {
-  const byBackup = grouped(keeps, (it) => it.id)
+  const byBackup = Map.groupBy(keeps, (it) => it.id)
   const kept = backups.filter((it) => byBackup.has(it.id))
   const newestOfSeries = [...new Map(kept.map((it) => [seriesOf(it), it])).values()]
   return [
@@ -72,7 +71,7 @@ function lastCopyWarnings(keeps: readonly Keep[]): string[] {
 /** The options count within a series, so they never remove the rest of one that has ended, such as that of a lost cluster. */
 function endedSeriesWarnings(kept: readonly StoredBackup[]): string[] {
   const latestAt = kept.findLast((it) => !isWorse(it))?.cutAt ?? 0
-  return [...grouped(kept, seriesOf).values()].flatMap((series) => {
+  return [...Map.groupBy(kept, seriesOf).values()].flatMap((series) => {
     const last = series.at(-1)
     if (last === undefined || series.some((it) => it.cutAt >= latestAt - timerIntervalMsMax)) return []
     const ids = abbreviated(series.map((it) => it.id))

@@ -1,5 +1,4 @@
 // Compares a backup with a cluster, and changes neither.
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, TopicPartition, Uuid } from '../../base/units.ts'
@@ -148,7 +147,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   if (leftOut.length > 0) warnings.push(`These topics are excluded with their queues: ${abbreviated(leftOut)}. Name one to restore it.`)
   const timers = planTimers(manifest, targets)
   warnings.push(...timers.warnings)
-  const offsets = grouped(timers.offsets, (it) => it.topic)
+  const offsets = Map.groupBy(timers.offsets, (it) => it.topic)
   const settings = await planSettings(client, manifest.settings, {
     isWhole: patterns.length === 0,
     topics: newNames,
@@ -325,7 +324,7 @@ async function checkNames(
 ): Promise<void> {
   const names = new Map(targets.map((it) => [it.source.name, it.name]))
   const restoredQueues = queues.filter((it) => names.has(it.queueTopic))
-  for (const [name, same] of grouped(targets, (it) => it.name)) {
+  for (const [name, same] of Map.groupBy(targets, (it) => it.name)) {
     const sources = same.map((it) => it.source.name)
     const remedy = `Pass --rename ${restoredQueues.find((it) => it.timerTopic === sources[0])?.queueTopic ?? sources[0]}=NAME with another name.`
     if (same.length > 1) throw new AdminError('INVALID_ARGUMENT', `Topics ${sources.join(' and ')} would both be named ${name}. ${remedy}`)

@@ -8,7 +8,6 @@
 // Beyond that: corruption that `verify` has not found is invisible. Periods count back from the newest counted backup, so a pause removes
 // nothing until the next backup. That backup, or a jump of both the timer's and this command's clock, can end `--keep-within` at once.
 import { assert } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { BackupSummary, Loss } from './manifest.ts'
 import { clockSkewMaxMs, isWorse, seriesOf } from './series.ts'
@@ -92,7 +91,7 @@ export type Keep = KeepReason & { readonly id: string }
 
 /** A backup can have several reasons. Those of the options come first. The result can name backups that no longer exist. */
 export function reasonsToKeep(facts: RetentionFacts): Keep[] {
-  const allSeries = [...grouped(facts.backups, seriesOf).values()]
+  const allSeries = [...Map.groupBy(facts.backups, seriesOf).values()]
   const keeps = [...allSeries.flatMap((series) => keepInSeries(series, facts)), ...keepUnknown(facts)]
   const kept = idsOf(keeps)
   for (const series of allSeries) assertRestorable(series, kept)

@@ -6,7 +6,6 @@
 //     format 1 is judged when it is read.
 //  3. A worse backup never becomes the standard for the next. Only the return of the lost parts, or the operator, ends that state.
 //  4. A worse backup is still written, because it may hold the only copy of newer records.
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { backupIdOfOrigin } from './keys.ts'
@@ -109,7 +108,7 @@ async function judgeStored(repository: Repository, earlier: readonly BackupSumma
 export async function overlookedLosses(repository: Repository, backups: readonly BackupSummary[]): Promise<Loss[]> {
   const losses: Loss[] = []
   const good = backups.filter((it) => !isWorse(it))
-  for (const series of grouped(good, seriesOf).values()) {
+  for (const series of Map.groupBy(good, seriesOf).values()) {
     let later: Manifest | null = null
     for (const { id, omissionCount } of series.toReversed()) {
       if (later === null ? omissionCount === 0 : !mayHaveOverlookedLoss(later)) break

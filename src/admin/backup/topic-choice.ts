@@ -5,7 +5,6 @@
 // the backup that has them, and stops if the user is likely to want that. `--id` is always obeyed. Beyond that: only the backups and drops
 // in the facts are known.
 import { assert } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicState } from '../restore-engine/new-cluster.ts'
@@ -135,7 +134,7 @@ function absentTopics(backup: UsedBackup, drops: readonly StoredDrop[], facts: T
 }
 
 function droppedRecords(backup: UsedBackup, earlier: readonly StoredDrop[], facts: TopicFacts): Notice[] {
-  const byName = grouped(earlier, (it) => it.name)
+  const byName = Map.groupBy(earlier, (it) => it.name)
   // The schemas come with every restore, and are merged into the cluster's own.
   const targets = backup.targets.filter(({ name }) => name !== SCHEMAS_TOPIC || facts.entries.includes(name))
   // A refusal would leave an interrupted restore unfinished.

@@ -1,5 +1,4 @@
 // Chooses the transactions that a cut keeps. It is pure; decision 0175 has the argument.
-import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { transactionNumberModulus } from '../../protocol/records/control-batches.ts'
 
@@ -145,11 +144,11 @@ function isBelow(round: 'e1' | 'e2'): (part: CommittedPart) => boolean {
 
 /** Under transaction version 2, the marker's epoch is above that of the records, and identifies the transaction. */
 function transactionsOf(committed: readonly CommittedPart[]): Transaction[] {
-  return [...grouped(committed, (it) => `${it.producerId} ${it.producerEpoch}`).values()].flatMap((ofEpoch) => {
+  return [...Map.groupBy(committed, (it) => `${it.producerId} ${it.producerEpoch}`).values()].flatMap((ofEpoch) => {
     const withRecords = ofEpoch.filter((it) => it.number === null && it.dataEpoch >= 0)
     const bumpsEpoch = withRecords.length > 0 && withRecords.every((it) => it.dataEpoch < it.producerEpoch)
     const isSingle = bumpsEpoch || ofEpoch.every((it) => it.number !== null)
-    return [...grouped(ofEpoch, (it) => (isSingle ? (it.number ?? -1) : -1))].flatMap(([number, parts]) =>
+    return [...Map.groupBy(ofEpoch, (it) => (isSingle ? (it.number ?? -1) : -1))].flatMap(([number, parts]) =>
       parts.slice(0, 1).map(({ producerId, producerEpoch }) => ({ producerId, producerEpoch, number, isSingle, parts })),
     )
   })

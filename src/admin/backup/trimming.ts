@@ -1,5 +1,4 @@
 // The deletions that are part of an application's work, and so no drops. A mistake can look the same, so `prune` names these topics. Pure.
-import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName } from '../../base/units.ts'
 import { parseCompanionGroup } from '../../protocol/queues/layout.ts'
 import type { BackupGroupOffset, Manifest } from './manifest.ts'
@@ -22,10 +21,10 @@ export function retryOffsetsOf({ groupOffsets }: Pick<Manifest, 'groupOffsets'>)
 
 /** By partition name. Either of a queue's two retry groups can be ahead. Queues can share a dead-letter topic, so the slowest one counts. */
 export function handledBelow(backup: Pick<Manifest, 'groupOffsets'>): ReadonlyMap<string, Offset> {
-  const byPartition = grouped(retryOffsetsOf(backup), (it) => partitionName(it.topic, it.partition))
+  const byPartition = Map.groupBy(retryOffsetsOf(backup), (it) => partitionName(it.topic, it.partition))
   return new Map(
     [...byPartition].map(([name, offsets]) => {
-      const ofQueues = [...grouped(offsets, (it) => it.queue).values()].map((own) => Math.max(...own.map((it) => it.offset)))
+      const ofQueues = [...Map.groupBy(offsets, (it) => it.queue).values()].map((own) => Math.max(...own.map((it) => it.offset)))
       return [name, Math.min(...ofQueues)]
     }),
   )

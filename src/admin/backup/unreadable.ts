@@ -1,6 +1,5 @@
 // The partitions that a run cannot read, and the older data that takes their place (decision 0175).
 import { backoffMs } from '../../base/backoff.ts'
-import { grouped } from '../../base/grouped.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -130,7 +129,7 @@ export class UnreadablePartitions {
       if (copy === undefined) return nameOf(at)
       return `${nameOf(at)} (${copy.objects.length === 0 ? 'no copy' : `copied below offset ${copy.endOffset}`})`
     }
-    return [...grouped([...this.faults.values()], (it) => it.topic)]
+    return [...Map.groupBy([...this.faults.values()], (it) => it.topic)]
       .filter(([topic]) => byName.has(topic) || internalTopics.has(topic))
       .map(([topic, own]) => ({
         kind: 'partitions-unreadable',

@@ -1,5 +1,4 @@
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
@@ -95,7 +94,7 @@ export async function verifyBackups(
   })
   // A prune may have removed backups, and then their objects.
   const remaining = new Set(await repository.backupIds())
-  const damaged = [...grouped([...found], ([it]) => JSON.stringify(it.ranges)).values()]
+  const damaged = [...Map.groupBy([...found], ([it]) => JSON.stringify(it.ranges)).values()]
     .flatMap((same) => {
       // Objects of the same backups share one list, because all objects can be damaged.
       let backupIds: readonly string[] | undefined
@@ -169,8 +168,7 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
         for (const object of objects) {
           // Manifests that disagree about an object are checked separately.
           const identity = `${object.key} ${object.pack?.start} ${object.sizeBytes} ${object.sha256}`
-          const known = needed.get(identity) ?? { topic, partition, object, ranges: [] }
-          needed.set(identity, known)
+          const known = needed.getOrInsertComputed(identity, () => ({ topic, partition, object, ranges: [] }))
           const last = known.ranges.findLast((it) => it.series === series.index)
           if (last !== undefined && last.to >= at) last.to = at + 1
           else known.ranges.push({ series: series.index, from: at, to: at + 1 })
@@ -193,7 +191,7 @@ function wrongPackSize({ sizes }: StoredObjects, { key, pack }: BackupObject): D
 
 /** By key. It also has each object that is marked, or that the listing shows as missing or truncated. */
 function sampleOf(needed: readonly NeededObject[], stored: StoredObjects, percent: number, { ports }: BackupDeps): Sample {
-  const all = grouped(needed, (it) => it.object.key)
+  const all = Map.groupBy(needed, (it) => it.object.key)
   if (percent >= 100) return all
   let wanted = Math.ceil((all.size * percent) / 100)
   return new Map(

@@ -1,5 +1,4 @@
 // Finds the group offsets that a cluster has lost, and that its own bucket still has.
-import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import { type Millis, NO_OFFSET, type Offset, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -37,7 +36,7 @@ export async function planLostOffsets(client: AdminClient, store: ObjectStore, {
   const own = await ownTopics(client, bucket, topics)
   await awaitStoredElections(client, own)
   for (const topic of own) candidates.push(await candidatesOf(client, bucket, topic))
-  const byGroup = grouped(candidates.flat(), (it) => it.group)
+  const byGroup = Map.groupBy(candidates.flat(), (it) => it.group)
   const unknown = groups.find((it) => !byGroup.has(it))
   if (unknown !== undefined) throw new AdminError('GROUP_ID_NOT_FOUND', `The bucket has no offsets of group ${unknown}.`)
   const offsets: LostOffsetsPlan['offsets'][number][] = []

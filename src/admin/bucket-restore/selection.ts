@@ -1,5 +1,4 @@
 // Chooses the old cluster, and one folder for each topic name. Pure.
-import { grouped } from '../../base/grouped.ts'
 import type { Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
@@ -23,7 +22,7 @@ export function selectTopics(all: readonly BucketTopic[], destination: Destinati
   // The new cluster may upload to the same bucket, even under the old cluster's id.
   const lost = all.filter((it) => destination.topicIds.get(it.name) !== (it.object?.topicId ?? it.id))
   const clusterId = selectCluster(lost, destination)
-  const byName = grouped(
+  const byName = Map.groupBy(
     lost.filter((it) => it.clusterId === clusterId),
     (it) => it.name,
   )
@@ -41,7 +40,7 @@ export function selectTopics(all: readonly BucketTopic[], destination: Destinati
 }
 
 function selectCluster(topics: readonly BucketTopic[], destination: Destination): string {
-  const clusters = [...grouped(topics, (it) => it.clusterId)]
+  const clusters = [...Map.groupBy(topics, (it) => it.clusterId)]
   const foreign = clusters.filter(([id]) => id !== destination.clusterId)
   if (foreign.length > 1) {
     const choices = clusters.map(([id, own]) => {

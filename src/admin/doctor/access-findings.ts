@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { quoted } from '../../base/log-text.ts'
 import type { NodeId } from '../../base/units.ts'
 import { signOnKeys } from '../../config/tables/sign-on.ts'
@@ -21,13 +20,13 @@ export function accessFindings(brokers: ReadonlyMap<NodeId, Settings>, acls: rea
   const all = [...brokers.values()]
   const isSet = (key: string): boolean => all.some((it) => isSetIn(it, key))
   const hasGroups = isSet(groupsKey)
-  const findings = [...grouped(acls, (it) => unmatchedRemedy(it, hasGroups))].flatMap(([remedy, unmatched]) =>
+  const findings = [...Map.groupBy(acls, (it) => unmatchedRemedy(it, hasGroups))].flatMap(([remedy, unmatched]) =>
     remedy === null ? [] : [warning('acl-matches-nobody', `These ACLs can match nobody: ${labelsOf(unmatched)}.`, remedy)],
   )
   if (!hasGroups && !isSet(clientKey)) return findings
   for (const key of sharedKeys) {
     const valuesOf = (settings: Settings): string[] => [...settings].flatMap(([name, value]) => (name.endsWith(key) ? [value] : []))
-    const byValue = [...grouped([...brokers], ([, settings]) => [...new Set(valuesOf(settings))].sort().join(' '))]
+    const byValue = [...Map.groupBy([...brokers], ([, settings]) => [...new Set(valuesOf(settings))].sort().join(' '))]
     if (byValue.length === 1) continue
     const values = byValue.map(([value, same]) => `${value === '' ? 'no value' : quoted(value)} on ${same.map(([id]) => id).join(', ')}`)
     const message = `A user's rights depend on the broker, because ${key} has ${values.join(', and ')}.`

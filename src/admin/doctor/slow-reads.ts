@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { SlowReadCause } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -39,7 +38,7 @@ export async function slowReadFindings(client: AdminClient, brokerIds: readonly 
   for (const { id, response } of await Promise.all(brokerIds.toSorted((a, b) => a - b).map(ask))) {
     check(response.errorCode, 'check the use of sendfile')
     const cause = slowReadsField.read(response)?.cause ?? ''
-    if (cause !== '') addTo(byCause, cause, id)
+    if (cause !== '') byCause.getOrInsert(cause, []).push(id)
   }
   return [...byCause].map(([cause, ids]) => {
     const { reason, remedy } = explanations.get(cause) ?? { reason: cause, remedy: null }

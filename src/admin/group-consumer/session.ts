@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { type Millis, NO_EPOCH, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
@@ -105,7 +104,7 @@ export class Session {
     // Each retry takes the latest offsets, so that it cannot undo a later commit.
     const body = () => {
       sent = [...this.uncommitted]
-      const topics = [...grouped(sent, (it) => it.topic)].map(([name, own]) => ({
+      const topics = [...Map.groupBy(sent, (it) => it.topic)].map(([name, own]) => ({
         name,
         partitions: own.map((it) => ({
           partitionIndex: it.partition,

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { parseAssignment } from '../../protocol/consumer-protocol.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -109,7 +108,7 @@ async function describeStreamsGroup(client: AdminClient, groupId: string): Promi
         partitions.filter((it) => it < (partitionCounts.get(topic) ?? 0)).map((partition) => ({ topic, partition })),
       ),
     )
-    const topicPartitions = [...grouped(read, (it) => it.topic)].map(([topicName, own]) => ({
+    const topicPartitions = [...Map.groupBy(read, (it) => it.topic)].map(([topicName, own]) => ({
       topicName,
       partitions: own.map((it) => it.partition),
     }))

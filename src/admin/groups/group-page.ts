@@ -1,5 +1,5 @@
 // The lag of many groups at once: the requests for offsets and assignments are batched per coordinator.
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -60,7 +60,7 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
   const isWanted = ({ topic }: TopicPartition): boolean => topic === (onlyTopic ?? topic)
   const failedBrokers: NodeId[] = []
   const fetchFrom = async (broker: NodeId, own: readonly GroupListing[]): Promise<void> => {
-    for (const [type, ofType] of grouped(own, (it) => it.type)) {
+    for (const [type, ofType] of Map.groupBy(own, (it) => it.type)) {
       const fetch = type === 'share' ? fetchShareOffsets : fetchCommittedOffsets
       for (const batch of chunked(ofType, groupsPerRequestMax)) {
         const active = batch.filter((it) => it.state !== 'Empty').map((it) => it.groupId)
@@ -78,7 +78,7 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
     }
   }
   await Promise.all(
-    [...grouped(groups, (it) => it.coordinator)].map(([broker, own]) =>
+    [...Map.groupBy(groups, (it) => it.coordinator)].map(([broker, own]) =>
       fetchFrom(broker, own).catch((error: unknown) => {
         if (!isUnavailable(error)) throw error
         failedBrokers.push(broker)

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { byTopicAndPartition, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -126,7 +125,7 @@ export async function applyReset(
     if (!(await alterShareOffsets(client, groupId, changes))) throw activeGroupError(groupId)
     return
   }
-  const topics = [...grouped(changes, (it) => it.topic)].map(([name, own]) => ({
+  const topics = [...Map.groupBy(changes, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.newOffset, committedMetadata: '' })),
   }))

@@ -1,5 +1,4 @@
 // The start offsets of share groups, which take the place of committed offsets.
-import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -42,7 +41,7 @@ export async function alterShareOffsets(
   groupId: string,
   changes: readonly (TopicPartition & { readonly newOffset: Offset })[],
 ): Promise<boolean> {
-  const topics = [...grouped(changes, (it) => it.topic)].map(([topicName, own]) => ({
+  const topics = [...Map.groupBy(changes, (it) => it.topic)].map(([topicName, own]) => ({
     topicName,
     partitions: own.map((it) => ({ partitionIndex: it.partition, startOffset: it.newOffset })),
   }))

@@ -1,5 +1,4 @@
 // Decides whether a cluster is healthy and whether a broker may be stopped, and names the reasons. Pure.
-import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
@@ -218,7 +217,7 @@ function brokerProblems({ id, address, isFenced, failure, directories }: BrokerS
 /** One problem for each broker that others cannot reach. */
 function linkProblems(brokers: readonly BrokerState[]): readonly Problem[] {
   const links = brokers.flatMap(({ id: from, cannotReach = [] }) => cannotReach.map((to) => ({ from, to })))
-  return [...grouped(links, ({ to }) => to.id)].map(([to, group]) => {
+  return [...Map.groupBy(links, ({ to }) => to.id)].map(([to, group]) => {
     const sources = capitalized(brokersText(group.map((it) => it.from)))
     const remedy = 'Check the network, the firewall and advertised.listeners.'
     return problem('link-broken', [to], `${sources} cannot reach broker ${to} at ${group[0]?.to.address}. ${remedy}`)
@@ -238,7 +237,7 @@ function byCause(
     leader: it.leader,
     nodes: missing(it).toSorted((a, b) => a - b),
   }))
-  return [...grouped(entries, (it) => it.nodes.join()).values()].map((group) => {
+  return [...Map.groupBy(entries, (it) => it.nodes.join()).values()].map((group) => {
     const nodes = group[0]?.nodes ?? []
     const names = group.map((it) => it.name)
     const leaders = new Set(group.map((it) => it.leader))

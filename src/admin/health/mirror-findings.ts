@@ -1,5 +1,4 @@
 // The warnings about mirroring. They leave the cluster healthy, so that a dead source does not hold up a rolling restart. Pure.
-import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import { addressesOf } from '../../metadata/redirect.ts'
@@ -33,7 +32,7 @@ export interface MirrorHealth {
 }
 
 export function mirrorWarnings({ links, topics, redirect }: MirrorHealth): Problem[] {
-  const byLink = grouped(topics, (it) => it.link)
+  const byLink = Map.groupBy(topics, (it) => it.link)
   const fenced = topics.filter((it) => it.state === 'fenced').map((it) => it.name)
   const remedy = 'Follow the other site with "odradek mirror failback".'
   return [
@@ -82,7 +81,7 @@ function linkWarnings(link: LinkHealth, topics: readonly MirrorTopicHealth[]): P
 
 /** One text for each kind of problem, with the detail of its first occurrence. */
 function causeTexts(causes: LinkHealth['problems']): string[] {
-  return [...grouped(causes, (it) => it.problem)].map(
+  return [...Map.groupBy(causes, (it) => it.problem)].map(
     ([problem, same]) => `${problem}${forNames(same.map((it) => (it.group === '' ? it.topic : `group ${it.group}`)))}: ${same[0]?.detail}`,
   )
 }

@@ -1,5 +1,4 @@
 // The problems and warnings that follow from the nodes' health reports. Pure.
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerState, HealthState } from './cluster-state.ts'
@@ -46,7 +45,7 @@ export function maintenanceWarnings({ brokers, partitions, controllerReport }: H
 export function certificateFindings({ brokers, quorum, controllerReport }: HealthState): Problem[] {
   const nodes = quorum.kind === 'unavailable' ? brokers : [...brokers, { id: quorum.leader, report: controllerReport }]
   const uses = nodes.flatMap(({ id, report }) => report?.certificates.map((it) => ({ id, ...it })) ?? [])
-  return [...grouped(uses, (it) => `${it.id} ${it.expiresAt} ${it.isTrustAnchor} ${it.subject}`).values()].flatMap((group) => {
+  return [...Map.groupBy(uses, (it) => `${it.id} ${it.expiresAt} ${it.isTrustAnchor} ${it.subject}`).values()].flatMap((group) => {
     if (group[0] === undefined) return []
     const { id, subject, expiresAt, isExpired, isTrustAnchor } = group[0]
     const owners = [...new Set(group.map((it) => it.owner))].join(', ')

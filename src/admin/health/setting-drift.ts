@@ -1,5 +1,4 @@
 // Finds the settings that delete or protect data, and on which brokers disagree. It also compares their cluster names.
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { dataSettingKeys, dataSettings, dataSettingText } from '../../config/data-settings.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
@@ -42,9 +41,9 @@ export function settingDrift(configs: BrokerConfigs): SettingDrift[] {
   return [...dataSettings, nameSetting].flatMap((setting) => {
     // Kafka lacks some of the keys.
     const compared = brokers.filter(({ entries }) => entries.some((it) => setting.keys.includes(it.name)))
-    const groups = [...grouped(compared, (it) => setting.effectIn(it.layer)).values()].sort((a, b) => b.length - a.length)
+    const groups = [...Map.groupBy(compared, (it) => setting.effectIn(it.layer)).values()].sort((a, b) => b.length - a.length)
     if (groups.length < 2) return []
-    const values = [...grouped(groups.flat(), (it) => dataSettingText(setting, it.layer))].map(
+    const values = [...Map.groupBy(groups.flat(), (it) => dataSettingText(setting, it.layer))].map(
       ([text, own]) => `${text} on ${brokersText(own.map((it) => it.id))}`,
     )
     const outliers = groups[0]?.length === groups[1]?.length ? compared : groups.slice(1).flat()

@@ -1,5 +1,4 @@
 // The findings about tiered storage. A failing store is only a warning, because it delays no local traffic and loses nothing. Pure.
-import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -32,7 +31,7 @@ export function tieringProblems({ brokers, partitions }: ClusterState): Problem[
   const unsafe = brokers
     .flatMap(({ id, tieredTopics = [] }) => tieredTopics.map((it) => ({ id, ...it })))
     .filter((it) => it.isUnsafe && visible.has(it.name))
-  return [...grouped(unsafe, (it) => it.name)].map(([topic, reports]) => {
+  return [...Map.groupBy(unsafe, (it) => it.name)].map(([topic, reports]) => {
     const causes = new Set(reports.map((it) => it.problem.replace(/\.?$/, '.')))
     const message = `Tiered storage of ${topic}: ${[...causes].slice(0, causesPerTopicMax).join(' ')}`
     return { kind: 'remote-storage-unsafe', message, nodes: [...new Set(reports.map((it) => it.id))], partitions: [] }

@@ -5,7 +5,6 @@ import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './fig
 import type { EventType, Incident } from './incident.ts'
 import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent } from './incident-state.ts'
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
-import { addTo, grouped } from '../../base/grouped.ts'
 import { movePurposes } from '../../metadata/repair-state.ts'
 import { counted } from '../counted.ts'
 
@@ -115,7 +114,7 @@ export class IncidentFold {
   /** A repair belongs to the incident of the lost broker. */
   private onMoves(entry: ChangeEntry): void {
     const visible = (entry.moves ?? []).filter((it) => this.isVisible(it.topic))
-    for (const [kind, moves] of grouped(visible, (it) => it.kind)) {
+    for (const [kind, moves] of Map.groupBy(visible, (it) => it.kind)) {
       const state = this.states.find(({ down }) => moves.some((it) => it.removing.some((id) => down.has(id)))) ?? this.current(entry)
       const copies = `${partitionsText(moves.length)} to ${brokersText(moves.flatMap((it) => it.adding))}`
       state.automaticMoves += moves.length
@@ -215,14 +214,13 @@ export class IncidentFold {
   }
 
   private touch(state: IncidentState): Map<PartitionEvent, PartitionTransition[]> {
-    let changes = this.touched.get(state)
-    if (changes === undefined) this.touched.set(state, (changes = new Map()))
+    const changes = this.touched.getOrInsertComputed(state, () => new Map())
     return changes
   }
 
   private note(state: IncidentState, type: PartitionEvent, change: PartitionTransition): void {
     const changes = this.touch(state)
-    addTo(changes, type, change)
+    changes.getOrInsert(type, []).push(change)
   }
 
   private addEvent(

@@ -29,8 +29,7 @@ export async function readTimeline(
 ): Promise<Timeline> {
   const decisions = new Map<string, boolean>()
   const isVisible = (topic: string): boolean => {
-    let decision = decisions.get(topic)
-    if (decision === undefined) decisions.set(topic, (decision = viewer.mayDescribe(topic)))
+    const decision = decisions.getOrInsertComputed(topic, () => viewer.mayDescribe(topic))
     return decision
   }
   const fold = new IncidentFold(isVisible)

@@ -1,5 +1,4 @@
 // The count of the records that a change destroys (decision 0162). The command line, the HTTP API, the console and the Node API show it.
-import { grouped } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { counted } from '../counted.ts'
@@ -30,7 +29,7 @@ export function lossOf(effect: string, parts: readonly LossPart[]): RecordLoss {
   const lost = known.filter((it) => it.records > 0)
   const records = sum(lost.map((it) => it.records))
   const laterRecords = sum(known.map((it) => it.laterRecords ?? 0))
-  const inTopics = grouped(
+  const inTopics = Map.groupBy(
     lost.filter((it) => 'topic' in it),
     (it) => it.topic,
   )
@@ -42,7 +41,7 @@ export function lossOf(effect: string, parts: readonly LossPart[]): RecordLoss {
   const noun = topics.length === 0 ? '' : topics.length === 1 ? 'topic ' : 'topics '
   const amounts = [
     ...(records > 0 ? [`up to ${counted(records, 'record')} of ${noun}${abbreviated(places)}`] : []),
-    ...[...grouped(unknown, (it) => it.reason)].map(
+    ...[...Map.groupBy(unknown, (it) => it.reason)].map(
       ([reason, own]) => `an unknown number of records of ${abbreviated(own.map(nameOf))} (${reason})`,
     ),
   ]

@@ -1,5 +1,4 @@
 // The records that brokers delete after a change to the settings of a topic, of a broker or of the cluster.
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { brokerText, type BrokerLayers, mergeLayers, noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
@@ -102,7 +101,7 @@ async function brokerParts(client: AdminClient, { name, changes }: ResourceChang
       const own = settings.get(id)
       return own === undefined ? [] : { before: { topic, broker: own.before }, after: { topic, broker: own.after } }
     }
-    const placements = grouped(it.partitions, ({ replicas, isr }) =>
+    const placements = Map.groupBy(it.partitions, ({ replicas, isr }) =>
       JSON.stringify([replicas, isr].map((ids) => ids.toSorted((a, b) => a - b))),
     )
     return [...placements.values()].flatMap((alike) => {
@@ -158,11 +157,11 @@ function affectedBy(rules: readonly DeletionRule[], topic: string, partitions: r
 /** Every rule deletes from a log's start, so the rule that reaches furthest bounds a partition's loss. */
 async function countAffected(client: AdminClient, topics: readonly TopicDescription[], affected: readonly Affected[]): Promise<LossPart[]> {
   const limits = new Map<Affected, Offset>()
-  for (const own of grouped(affected, (it) => JSON.stringify(it.rule)).values()) {
+  for (const own of Map.groupBy(affected, (it) => JSON.stringify(it.rule)).values()) {
     const offsets = await limitsOf(client, topics, own)
     for (const [at, it] of own.entries()) limits.set(it, offsets[at] ?? Infinity)
   }
-  const byPartition = [...grouped(affected, nameOf).values()]
+  const byPartition = [...Map.groupBy(affected, nameOf).values()]
   const ranges = await storedRanges(
     client,
     byPartition.flatMap((it) => it.slice(0, 1)),

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 
 /**
@@ -33,7 +32,7 @@ export function finding(
 
 /** Merges findings that differ only in their node, and orders them by level. */
 export function merged(findings: readonly MigrationFinding[]): MigrationFinding[] {
-  const all = [...grouped(findings, (it) => JSON.stringify({ ...it, nodeIds: [] })).values()].flatMap((same) =>
+  const all = [...Map.groupBy(findings, (it) => JSON.stringify({ ...it, nodeIds: [] })).values()].flatMap((same) =>
     same.slice(0, 1).map((it) => ({ ...it, nodeIds: [...new Set(same.flatMap(({ nodeIds }) => nodeIds))].sort((a, b) => a - b) })),
   )
   return levels.flatMap((level) => all.filter((it) => it.level === level))

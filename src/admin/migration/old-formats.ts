@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -35,8 +34,8 @@ export async function oldFormatFindings(client: AdminClient, partitions: readonl
     if (offset === null) outcomes.set(nameOf(it), error ?? 'OFFSET_NOT_AVAILABLE')
     return offset === null ? [] : [{ ...it, offset }]
   })
-  await Promise.all([...grouped(readable, (it) => it.leader)].map(([leader, own]) => readFirstBatches(client, leader, own, outcomes)))
-  return [...grouped(partitions.map(nameOf), (name) => outcomes.get(name) ?? 'REQUEST_TIMED_OUT')].flatMap(([outcome, names]) => {
+  await Promise.all([...Map.groupBy(readable, (it) => it.leader)].map(([leader, own]) => readFirstBatches(client, leader, own, outcomes)))
+  return [...Map.groupBy(partitions.map(nameOf), (name) => outcomes.get(name) ?? 'REQUEST_TIMED_OUT')].flatMap(([outcome, names]) => {
     if (outcome === 'current') return []
     if (outcome === 'old') {
       const text = 'These partitions start with records in message format 0 or 1, which Odradek does not serve'
@@ -59,7 +58,7 @@ async function readFirstBatches(
   let pending = partitions
   while (pending.length > 0 && clock.mono() < deadline) {
     const batch = pending.slice(0, partitionsPerFetchMax)
-    const topics = [...grouped(batch, (it) => it.topic)].map(([topic, own]) => ({
+    const topics = [...Map.groupBy(batch, (it) => it.topic)].map(([topic, own]) => ({
       topic,
       partitions: own.map((it) => ({ partition: it.partition, fetchOffset: it.offset, partitionMaxBytes: partitionBytesMax })),
     }))

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { ResourceType } from '../../config/alter.ts'
 import { takesEffect } from '../../config/ineffective-configs.ts'
@@ -71,7 +70,7 @@ export function* overrideFindings(
   const namesByKey = new Map<string, string[]>()
   for (const [name, own] of settings) {
     for (const key of own?.overrides.keys() ?? []) {
-      if (!takesEffect({ type, name }, key)) addTo(namesByKey, key, name)
+      if (!takesEffect({ type, name }, key)) namesByKey.getOrInsert(key, []).push(name)
     }
   }
   for (const [key, names] of namesByKey)

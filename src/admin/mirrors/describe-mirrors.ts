@@ -1,5 +1,4 @@
 // Merges the brokers' views, because only a partition's leader knows its lag, and only a link's coordinator knows its problems.
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
@@ -120,14 +119,14 @@ export function mergeViews(views: readonly BrokerView[]): Omit<MirrorsDescriptio
 }
 
 function byName<T extends { readonly name: string }>(items: readonly T[]): (readonly T[])[] {
-  return [...grouped(items, (it) => it.name)].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, copies]) => copies)
+  return [...Map.groupBy(items, (it) => it.name)].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, copies]) => copies)
 }
 
 function mergeTopic(copies: readonly TopicView[]): MirrorTopic {
   const latest = copies.reduce((a, b) => ((b.version - a.version || b.partitionCount - a.partitionCount) > 0 ? b : a))
   const { broker: _broker, replicas: _replicas, ...topic } = latest
   const current = copies.filter((it) => it.version === topic.version && it.topicId === topic.topicId)
-  const replicas = grouped(
+  const replicas = Map.groupBy(
     current.flatMap((view) => view.replicas.map((it) => ({ ...it, broker: view.broker }))),
     (it) => it.partition,
   )

@@ -1,5 +1,4 @@
 // The one list of everything that a link skips or cannot copy. Commands, the HTTP API and the health check all show it.
-import { grouped } from '../../base/grouped.ts'
 import type { Offset } from '../../base/units.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
 import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
@@ -19,7 +18,7 @@ export function linkProblems(ofCoordinator: readonly ListedProblem[], topics: re
     .filter((it) => it.state !== 'stopped' && it.state !== 'fenced')
     .flatMap((it) => [it, ...it.partitions, ...gapCause(it)].map(({ problem, detail }) => ({ topic: it.name, group: '', problem, detail })))
   const all = [...ofCoordinator, ...ofTopics].filter((it) => it.problem !== '')
-  return [...grouped(all, (it) => `${it.topic} ${it.problem} ${it.group}`).values()].flatMap((same) => same.slice(0, 1))
+  return [...Map.groupBy(all, (it) => `${it.topic} ${it.problem} ${it.group}`).values()].flatMap((same) => same.slice(0, 1))
 }
 
 /** A gap stops mattering once the records after it are deleted too. */

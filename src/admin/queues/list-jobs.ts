@@ -1,5 +1,5 @@
 // Lists the jobs of a queue by state. Leaders name the offsets, and the records are fetched with the user's own rights.
-import { addTo, chunked } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import type { NodeId, Offset, Timestamp, TopicPartition } from '../../base/units.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import type { ConsumedRecord } from '../../client/records/topic-record.ts'
@@ -99,7 +99,7 @@ class JobListing {
     const start = parseCursor(cursor?.slice(isInTimers ? timerPrefix.length : 0))
     let next = isInTimers ? null : await this.listTopic(queue, start)
     const timers = next === null && (state === 'delayed' || state === 'retrying') ? await lookUpTimerTopic(client, queue) : null
-    if (timers === 'forbidden') addTo(this.omitted, 'TOPIC_AUTHORIZATION_FAILED', timerTopicOf(queue))
+    if (timers === 'forbidden') this.omitted.getOrInsert('TOPIC_AUTHORIZATION_FAILED', []).push(timerTopicOf(queue))
     else if (timers !== null) next = await this.listTopic(timers.name, isInTimers ? start : parseCursor())
     for (const [reason, places] of this.omitted)
       this.warnings.add(`The list may lack jobs of ${abbreviated([...new Set(places)])} (${reason}).`)
@@ -159,7 +159,8 @@ class JobListing {
           `Cannot list the jobs of queue ${queue}: the leader of ${nameOf(it)} does not list jobs. Upgrade it.`,
         )
       if (topic === queue && reason.endsWith('AUTHORIZATION_FAILED')) check(it.errorCode, `list the jobs of queue ${queue}`)
-      if (found === null || found.hasBlocked) addTo(this.omitted, found === null ? reason : 'behind an open transaction', nameOf(it))
+      if (found === null || found.hasBlocked)
+        this.omitted.getOrInsert(found === null ? reason : 'behind an open transaction', []).push(nameOf(it))
       return found === null ? [] : [{ topic, partition: it.partition, ...found }]
     })
   }
@@ -174,7 +175,7 @@ class JobListing {
       readCommitted,
       toEnd: true,
       partitionBytesMax: fetchBytesMax,
-      onUndecodable: (at, reason) => addTo(this.omitted, reason, nameOf(at)),
+      onUndecodable: (at, reason) => this.omitted.getOrInsert(reason, []).push(nameOf(at)),
     })
     for await (const { records } of fetcher.pages()) {
       if (budget.isScanOver && records[0] !== undefined) return records[0]

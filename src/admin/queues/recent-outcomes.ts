@@ -1,5 +1,4 @@
 // Combines the recent outcomes that the leaders of a queue's partitions report.
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { recentErrorsMax } from '../../protocol/queues/outcome-fields.ts'
 import type { SharePartitionCounts } from '../groups/share-partitions.ts'
@@ -36,7 +35,7 @@ export function recentErrorsOf(partitions: readonly SharePartitionCounts[], time
 
 function errorsIn(partitions: readonly SharePartitionCounts[]): QueueError[] {
   const all = partitions.flatMap(({ topic, partition, recent }) => (recent?.errors ?? []).map((it) => ({ ...it, topic, partition })))
-  return [...grouped(all, (it) => it.message).values()].map((same) => ({
+  return [...Map.groupBy(all, (it) => it.message).values()].map((same) => ({
     ...same.reduce((latest, it) => (it.lastAt > latest.lastAt ? it : latest)),
     stack: same.find((it) => it.stack !== '')?.stack ?? null,
     count: sum(same, (it) => it.count),

@@ -4,7 +4,6 @@
 // The letters that stay dead are untouched, unless the handled ranges between them cannot be stored. The run then compacts the partition:
 // it appends those letters again in the same transactions, so that its offset can pass them.
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
@@ -183,8 +182,12 @@ class RetryRun {
   }
 
   private stateOf({ partition, endOffset }: DeadRange): PartitionRun {
-    const state = this.partitions.get(partition) ?? { selectedBelow: endOffset, isCompacting: false, foreign: 0, withoutCopy: 0 }
-    this.partitions.set(partition, state)
+    const state = this.partitions.getOrInsertComputed(partition, () => ({
+      selectedBelow: endOffset,
+      isCompacting: false,
+      foreign: 0,
+      withoutCopy: 0,
+    }))
     return state
   }
 
@@ -308,7 +311,7 @@ class RetryRun {
     try {
       const bytes = sum(jobs, (it) => bytesOf(it.letter))
       const isCommitted = await this.transactions.commit(bytes, codecs[refusals], async (producer) => {
-        for (const [topic, own] of grouped(writes, (it) => it.topic)) {
+        for (const [topic, own] of Map.groupBy(writes, (it) => it.topic)) {
           const records = own.map((it) => it.record)
           await producer.sendAll(topic, records).catch((error: unknown) => {
             if (topic !== range.topic) unfit = own.filter((_, index) => isUnfit(error, index)).map((it) => it.job)

@@ -1,5 +1,5 @@
 // The controller's APIs for reassignments and preferred leader elections.
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -69,7 +69,7 @@ export async function reassign(
   const errors = new Map<string, AdminError>()
   const harmless: readonly number[] = [ErrorCode.NONE, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
   for (const batch of chunked(targets, partitionsPerRequestMax)) {
-    const topics = [...grouped(batch, (it) => it.topic)].map(([name, own]) => ({
+    const topics = [...Map.groupBy(batch, (it) => it.topic)].map(([name, own]) => ({
       name,
       partitions: own.map((it) => ({ partitionIndex: it.partition, replicas: it.to })),
     }))

@@ -4,7 +4,6 @@
 // - Its entries in `*.replication.throttled.replicas` have a leading zero: `07:2` is partition 7 on broker 2.
 // - An entry for the impossible partition 2147483647 means that it has also set that broker's `*.replication.throttled.rate`.
 // Entries are written before rates and removed after them, so an interruption never leaves a rate without its entry.
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { configValueBytesMax } from '../../config/alter.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -103,7 +102,7 @@ export function ownRate({ lists, rates }: CurrentThrottles): number | undefined 
 
 /** Whether all `copies` can be throttled at the same time, beside the `written` entries. */
 export function fitsThrottleLists(copies: readonly Copy[], written: readonly ThrottleEntry[]): boolean {
-  const lists = grouped(distinctEntries([...written, ...copies.flatMap(replicaEntries)]), listId)
+  const lists = Map.groupBy(distinctEntries([...written, ...copies.flatMap(replicaEntries)]), listId)
   return [...lists.values()].every((it) => it.map(itemOf).join().length <= configValueBytesMax - listReserveBytes)
 }
 
@@ -185,10 +184,10 @@ function listChanges(
   entries: readonly ThrottleEntry[],
   operationOf: (list: Pick<ThrottleList, 'topic' | 'side'>, items: readonly string[]) => Operation,
 ): ResourceChanges[] {
-  return [...grouped(entries, (it) => it.topic)].map(([topic, own]) => ({
+  return [...Map.groupBy(entries, (it) => it.topic)].map(([topic, own]) => ({
     type: 'topic',
     name: topic,
-    changes: [...grouped(own, (it) => it.side)].map(([side, all]) => ({
+    changes: [...Map.groupBy(own, (it) => it.side)].map(([side, all]) => ({
       name: listKey(side),
       ...operationOf({ topic, side }, all.map(itemOf)),
     })),
@@ -196,7 +195,7 @@ function listChanges(
 }
 
 function rateChanges(rates: readonly BrokerSide[], operation: Operation): ResourceChanges[] {
-  return [...grouped(rates, (it) => it.broker)].map(([broker, own]) => ({
+  return [...Map.groupBy(rates, (it) => it.broker)].map(([broker, own]) => ({
     type: 'broker',
     name: String(broker),
     changes: [...new Set(own.map((it) => it.side))].map((side) => ({ name: rateKey(side), ...operation })),

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { type Epoch, NO_EPOCH, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, brokerError } from '../../network/client/admin-error.ts'
@@ -34,7 +33,7 @@ export async function planDeletion(
 export async function deleteRecords(client: AdminClient, plan: readonly Deletion[]): Promise<void> {
   const changes = plan.filter((it) => it.offset > it.logStartOffset)
   const results = await client.toLeaders(changes, async (leader, own, attempt) => {
-    const topics = [...grouped(own, (it) => it.topic)].map(([name, all]) => ({
+    const topics = [...Map.groupBy(own, (it) => it.topic)].map(([name, all]) => ({
       name,
       partitions: all.map(({ partition, offset, readEpoch = NO_EPOCH }) => ({
         partitionIndex: partition,

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { earliestTimestamp, latestTimestamp } from '../../network/client/offsets.ts'
@@ -101,7 +100,7 @@ async function rangesOf(client: AdminClient, reader: TopicReader, options: Expor
 
 /** Narrows the ranges to runs of nearby places. A fetch names a partition once, so round N holds the Nth run of each partition. */
 function roundsOf(ranges: readonly OffsetRange[], places: readonly Place[]): OffsetRange[][] {
-  const byPartition = grouped(places, ([partition]) => partition)
+  const byPartition = Map.groupBy(places, ([partition]) => partition)
   const rounds: OffsetRange[][] = []
   for (const range of ranges) {
     const runs: { offset: Offset; endOffset: Offset }[] = []

@@ -1,5 +1,4 @@
 // Plans the credentials and ACLs of declared users, and the ACLs of groups.
-import { grouped } from '../../base/grouped.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { groupPrefix } from '../../network/security/principal.ts'
@@ -59,7 +58,7 @@ export async function planUsers(client: AdminClient, draft: Draft, resources: Re
   }
   const start = draft.steps.length
   const withLogin = users.filter((it) => it.isGroup !== true && (it.absent === true || it.password !== undefined))
-  const credentials = grouped(withLogin.length > 0 ? await listUsers(client) : [], (it) => it.user)
+  const credentials = Map.groupBy(withLogin.length > 0 ? await listUsers(client) : [], (it) => it.user)
   for (const user of withLogin) await planCredentials(reader, draft, user, credentials.get(user.name) ?? [], options)
   const skipped = options.skipPasswords === true ? withLogin.filter((it) => it.absent !== true).map((it) => it.name) : []
   if (skipped.length > 0) draft.warnings.push(`This plan skips the passwords of ${abbreviated(skipped)}.`)
@@ -134,7 +133,7 @@ async function comparePassword(
 
 /** Returns all ACLs of the cluster after the steps. */
 function planAcls(draft: Draft, users: readonly Grantee[], before: readonly AclBinding[]): AclBinding[] {
-  const byPrincipal = grouped(before, (it) => it.principal)
+  const byPrincipal = Map.groupBy(before, (it) => it.principal)
   const push = (
     { name, place }: DeclaredUser,
     phase: `${'add' | 'remove'}-${'allow' | 'deny'}`,

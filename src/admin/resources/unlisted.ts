@@ -1,5 +1,4 @@
 // Names the access and the quotas that a file leaves alone. They are no drift, because several files can share a cluster.
-import { grouped } from '../../base/grouped.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { groupPrefix } from '../../network/security/principal.ts'
@@ -40,7 +39,7 @@ export async function readUnlistedAccess(client: AdminClient, draft: Draft, reso
     )
   const hasAccess = isManaged(users) || isManaged(groups)
   const logins = new Set((hasAccess ? await read('users', listUsers(client)) : []).map((it) => `User:${it.user}`))
-  const acls = grouped(hasAccess ? await read('ACLs', aclsIfEnforced(client)) : [], (it) => it.principal)
+  const acls = Map.groupBy(hasAccess ? await read('ACLs', aclsIfEnforced(client)) : [], (it) => it.principal)
   const principals = await withoutKnown(client, [...new Set([...logins, ...acls.keys()])].sort(), resources)
   const entities = isManaged(quotas) ? (await read('quotas', listQuotas(client, {}))).map((it) => it.entity) : []
   const declared = new Set(quotas?.map((it) => entityKey(it.entity)))

@@ -119,8 +119,7 @@ export class DiskGuard {
       const full = await this.admissions.run(() => this.admit(at, bytes))
       if (full === undefined) break
       const label = labelOf(full)
-      const since = this.fullSince.get(label) ?? this.now
-      this.fullSince.set(label, since)
+      const since = this.fullSince.getOrInsertComputed(label, () => this.now)
       const reason = `${label} is nearly full. Free disk space, or lower --keep-free.`
       if (this.now - since >= waitMsMax) throw new AdminError('KAFKA_STORAGE_ERROR', reason)
       at.onWaiting(reason)

@@ -1,5 +1,4 @@
 // Restored records keep their timestamps, so retention may delete them at once. Pure.
-import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
@@ -59,7 +58,7 @@ export function retentionFindings(topics: readonly Topic[], options: RetentionOp
 }
 
 function suspensionFindings(topics: readonly Topic[]): Finding[] {
-  const byFlags = grouped(topics, ({ expiry }) => expiry?.exceeded.map(({ key, ms }) => `-c ${key}=${ms}`).join(' ') ?? '')
+  const byFlags = Map.groupBy(topics, ({ expiry }) => expiry?.exceeded.map(({ key, ms }) => `-c ${key}=${ms}`).join(' ') ?? '')
   return [...byFlags]
     .filter(([flags]) => flags !== '')
     .map(([flags, own]) => ({

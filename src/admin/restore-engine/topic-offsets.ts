@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
@@ -81,7 +80,7 @@ export class TopicOffsets {
   private wanted(): RestoredOffset[] {
     const { entries, endOffsets, topic } = this
     const unstarted = [
-      ...grouped(
+      ...Map.groupBy(
         entries.filter((it) => it.isShare),
         (it) => it.group,
       ),
@@ -95,7 +94,7 @@ export class TopicOffsets {
 
   private async commit(topic: MirrorTopic, entries: readonly RestoredOffset[]): Promise<Set<string>> {
     const refused: string[] = []
-    for (const [isShare, own] of grouped(entries, (it) => it.isShare === true))
+    for (const [isShare, own] of Map.groupBy(entries, (it) => it.isShare === true))
       refused.push(...(await commitOffsets(this.client, topic, own, { isShare })))
     return new Set(refused)
   }
@@ -121,6 +120,6 @@ export class TopicOffsets {
       return own.filter((it) => keeps(it, current.get(it.partition) ?? NO_OFFSET))
     }
     const slots = new Slots(groupsAtOnce)
-    return (await Promise.all([...grouped(entries, (it) => it.group)].map((it) => slots.run(() => filter(...it))))).flat()
+    return (await Promise.all([...Map.groupBy(entries, (it) => it.group)].map((it) => slots.run(() => filter(...it))))).flat()
   }
 }

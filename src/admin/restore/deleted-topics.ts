@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId, Timestamp, Uuid } from '../../base/units.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
@@ -44,7 +43,7 @@ type BrokerReplica = ListedReplica & { readonly broker: NodeId }
 export async function listDeletedTopics(client: AdminClient, intended?: IntendedUse, options: RetryOptions = {}): Promise<DeletedTopics> {
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id)
   const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it, intended, options)))
-  const byTopic = grouped(
+  const byTopic = Map.groupBy(
     lists.flatMap((it) => it.items),
     (it) => it.topicId,
   )
@@ -76,7 +75,7 @@ function summarize(id: Uuid, replicas: readonly BrokerReplica[]): DeletedTopic {
   const kept = replicas.filter((it) => it.expiresAt >= 0)
   // A broker that was down dates the deletion too late.
   const first = (kept.length > 0 ? kept : replicas).reduce((a, b) => (b.deletedAt < a.deletedAt ? b : a))
-  const byPartition = [...grouped(replicas, (it) => it.partition)]
+  const byPartition = [...Map.groupBy(replicas, (it) => it.partition)]
   return {
     name: first.topic,
     id,

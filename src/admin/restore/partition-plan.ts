@@ -2,7 +2,6 @@
 //
 // The promise: a plan without `mayLoseRecords` has every acknowledged record, however many brokers are unavailable, as long as no log was
 // damaged. Only logs that equal the source are in the ISR. If no log is known to have all records, the plan takes the best one, and says so.
-import { grouped } from '../../base/grouped.ts'
 import type { Epoch, NodeId } from '../../base/units.ts'
 import type { ReservedReplica } from '../../protocol/deleted-topics.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
@@ -22,7 +21,7 @@ type Cluster = Pick<DeletedTopics, 'brokers' | 'unavailable'>
 
 /** By partition. One without any copy starts empty, on the replicas of the first copy's partition. */
 export function planPartitions(partitionCount: number, copies: readonly Copy[], cluster: Cluster): PartitionPlan[] {
-  const byPartition = grouped(copies, (it) => it.partition)
+  const byPartition = Map.groupBy(copies, (it) => it.partition)
   const [anyPartition = []] = byPartition.values()
   const fallback = planPartition(anyPartition, cluster, []).replicas
   return Array.from({ length: partitionCount }, (_, partition) => planPartition(byPartition.get(partition) ?? [], cluster, fallback))

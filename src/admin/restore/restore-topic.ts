@@ -1,6 +1,5 @@
 // Restores a deleted topic. restore-choice.ts decides whether it may, and partition-plan.ts from which of the brokers' logs.
 import { assert, unreachable } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import { NO_UUID, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode, onlyResult } from '../../network/client/admin-error.ts'
@@ -346,7 +345,7 @@ class Restore {
 
   /** Each broker recovers one log at a time. */
   async reserveAll(): Promise<readonly Copy[]> {
-    const byBroker = [...grouped(this.deleted.replicas, (it) => it.broker).values()].map(async (replicas) => {
+    const byBroker = [...Map.groupBy(this.deleted.replicas, (it) => it.broker).values()].map(async (replicas) => {
       const own = []
       for (const { broker, partition } of replicas) own.push(await this.reserve(broker, partition))
       return own.filter((it) => it !== null)
@@ -444,7 +443,7 @@ class Restore {
   private async checkAdopted(plans: readonly PartitionPlan[]): Promise<void> {
     const sources = this.pendingPartitions.flatMap((at) => plans[at]?.source ?? []).filter((it) => it.sizeBytes > 0)
     const lost = []
-    for (const [broker, own] of grouped(sources, (it) => it.broker)) lost.push(...(await this.emptyReplicas(broker, own)))
+    for (const [broker, own] of Map.groupBy(sources, (it) => it.broker)) lost.push(...(await this.emptyReplicas(broker, own)))
     if (lost.length === 0) return
     throw new AdminError(
       'KAFKA_STORAGE_ERROR',

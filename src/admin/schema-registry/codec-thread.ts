@@ -64,8 +64,7 @@ parentPort?.on('message', (tasks: readonly ThreadTask[]) => {
       results.push(attempt(() => JSON.stringify(analyze(task))))
       break
     }
-    const codec = used.get(task.schema) ?? codecOf(task.schema)
-    used.set(task.schema, codec)
+    const codec = used.getOrInsertComputed(task.schema, () => codecOf(task.schema))
     const result = 'problem' in codec ? codec : attempt(() => convert(codec, task))
     results.push(result)
     chars += typeof result === 'string' ? result.length : 0

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId, Timestamp } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
@@ -35,7 +34,7 @@ type BrokerLog = ListedSetAside & SetAsideCopy
 export async function listSetAside(client: AdminClient): Promise<SetAsideList> {
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id).sort((a, b) => a - b)
   const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it)))
-  const byRange = grouped(
+  const byRange = Map.groupBy(
     lists.flatMap((it) => it.items),
     (it) => JSON.stringify([it.topic, it.topicId, it.partition, it.startOffset, it.endOffset, it.lastEpoch, it.isReplaced]),
   )

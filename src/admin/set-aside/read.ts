@@ -1,5 +1,4 @@
 // Reads set-aside records as a read-committed consumer would, except that it also returns transactions whose outcome is unknown.
-import { addTo } from '../../base/grouped.ts'
 import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -116,7 +115,8 @@ export class TransactionOutcomes {
     for await (const { bytes, batch } of batchesOf(this.client, copy, true, () => undefined)) {
       const { producerId, baseOffset: offset, leaderEpoch } = batch.header
       for (const { type } of decodeRecords(bytes, batch.at).map(readControlRecord))
-        if (type === 'COMMIT' || type === 'ABORT') addTo(byProducer, producerId, { offset, leaderEpoch, isCommit: type === 'COMMIT' })
+        if (type === 'COMMIT' || type === 'ABORT')
+          byProducer.getOrInsert(producerId, []).push({ offset, leaderEpoch, isCommit: type === 'COMMIT' })
     }
     this.markers.set(copy, byProducer)
     return byProducer

@@ -1,6 +1,5 @@
 // Copies set-aside records into a topic, and then erases them. Each copy names its original, so a run that is repeated after an
 // interruption, or after another broker has returned with the same records, writes nothing twice.
-import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
@@ -45,9 +44,9 @@ export async function recoverSetAside(client: AdminClient, entries: readonly Set
   if (entries.length === 0) return { ...result, corrupt: [] }
   const partitionCount = await prepareTarget(client, entries, into)
   const producer = await TopicWriter.open(client, { topic: into, sendsCopies: true })
-  for (const [partition, own] of grouped(entries, (it) => it.partition % partitionCount)) {
+  for (const [partition, own] of Map.groupBy(entries, (it) => it.partition % partitionCount)) {
     const copied = await copiedBatches(client, into, partition, options)
-    for (const [source, ranges] of grouped(own, (it) => `${partitionName(it.topic, it.partition)} ${it.topicId}`)) {
+    for (const [source, ranges] of Map.groupBy(own, (it) => `${partitionName(it.topic, it.partition)} ${it.topicId}`)) {
       const outcomes = new TransactionOutcomes(client, ranges)
       for (const entry of ranges) {
         for await (const { header, records, isUndecided } of readSetAside(client, entry, { onCorrupt }, outcomes)) {
@@ -113,8 +112,7 @@ class CopiedBatches {
   /** Returns false if the record was added before. */
   add(batch: string, offset: Offset): boolean {
     const index = Math.floor(offset / 2 ** 20)
-    const shard = this.shards.get(index) ?? new Map<string, Offset>()
-    this.shards.set(index, shard)
+    const shard = this.shards.getOrInsertComputed(index, () => new Map<string, Offset>())
     if (offset <= (shard.get(batch) ?? -1)) return false
     shard.set(batch, offset)
     return true

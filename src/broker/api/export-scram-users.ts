@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { superUsersOf } from '../../config/authorizer-configs.ts'
 import type { Handler } from '../../network/server/handlers.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -9,7 +8,7 @@ export function exportScramUsersHandler(broker: HandlerContext): Handler<'export
   return (_request, context) => {
     if (!superUsersOf(broker.config.staticConfig).includes(context.principal.text))
       return { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, users: [] }
-    const users = [...grouped([...broker.image.security.scramCredentials()], (it) => it.name)].map(([name, records]) => ({
+    const users = [...Map.groupBy([...broker.image.security.scramCredentials()], (it) => it.name)].map(([name, records]) => ({
       name,
       credentials: records.map(({ mechanism, iterations, salt, storedKey, serverKey }) => ({
         mechanism,

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { printable } from '../../base/log-text.ts'
 import type { Principal } from '../../network/security/principal.ts'
@@ -53,6 +52,6 @@ export class NewProducers {
 
 function largestGroup(clients: readonly Client[], keyOf: (client: Client) => string): readonly Client[] {
   const groups = new Map<string, Client[]>()
-  for (const client of clients) addTo(groups, keyOf(client), client)
+  for (const client of clients) groups.getOrInsert(keyOf(client), []).push(client)
   return [...groups.values()].reduce((largest, group) => (group.length > largest.length ? group : largest), [])
 }

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ClientFinding } from '../../protocol/client-findings.ts'
 
@@ -29,7 +28,7 @@ export class RecentFindings {
 
   list(now: Millis): ClientFinding[] {
     const current = [...this.byKind.values()].flatMap((it) => [...it.values()]).filter((it) => now < it.until)
-    return [...grouped(current, (it) => `${it.kind} ${it.subject}`).values()].flatMap((group) => {
+    return [...Map.groupBy(current, (it) => `${it.kind} ${it.subject}`).values()].flatMap((group) => {
       const [first] = group
       return first === undefined
         ? []

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
 import type { TopicConfig } from '../../config/server-config.ts'
@@ -189,7 +188,7 @@ export class LeaderConfirmer {
 
   private async request(brokerId: NodeId, all: ReadonlySet<LeaderReplica>): Promise<(partition: LeaderReplica) => number | undefined> {
     const topics = Array.from(
-      grouped(all, (it) => it.topic),
+      Map.groupBy(all, (it) => it.topic),
       ([topic, partitions]) => ({
         topic,
         partitions: partitions.map(({ partition, replica: { leaderEpoch } }) => ({

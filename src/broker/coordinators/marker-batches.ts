@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Epoch } from '../../base/units.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -24,18 +23,21 @@ export interface MarkerTarget {
  * share a batch only if they have the same partitions, or if there are too few batches.
  */
 export function batchesOf<Marker extends MarkerTarget>(markers: readonly Marker[], batchesMax: number): Marker[][] {
-  const transactions = grouped(markers, (it) => it.source).values()
-  const batches = [...grouped(transactions, (own) => own.map((it) => it.name).join()).values()].map((it) => it.flat())
+  const transactions = Map.groupBy(markers, (it) => it.source).values()
+  const batches = [...Map.groupBy(transactions, (own) => own.map((it) => it.name).join()).values()].map((it) => it.flat())
   return batches.length <= batchesMax ? batches : [...batches.slice(0, batchesMax - 1), batches.slice(batchesMax - 1).flat()]
 }
 
 export function markersRequest(markers: readonly MarkerTarget[]): WriteTxnMarkersRequest {
   return {
-    markers: [...grouped(markers, (it) => it.source)].map(([{ transaction, coordinatorEpoch }, own]) => ({
+    markers: [...Map.groupBy(markers, (it) => it.source)].map(([{ transaction, coordinatorEpoch }, own]) => ({
       producerId: transaction.producerId,
       producerEpoch: transaction.producerEpoch,
       transactionResult: transaction.committed,
-      topics: [...grouped(own, (it) => it.topic)].map(([name, ofTopic]) => ({ name, partitionIndexes: ofTopic.map((it) => it.partition) })),
+      topics: [...Map.groupBy(own, (it) => it.topic)].map(([name, ofTopic]) => ({
+        name,
+        partitionIndexes: ofTopic.map((it) => it.partition),
+      })),
       coordinatorEpoch,
       transactionVersion: transaction.transactionVersion,
       ...numberFields(transaction),

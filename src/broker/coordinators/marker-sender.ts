@@ -1,7 +1,6 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
@@ -196,10 +195,11 @@ export class MarkerSender implements Sleeper {
     this.isFlushScheduled = false
     if (this.hasNewMetadata) this.followLeaders()
     const leaderOf = (marker: Marker): NodeId | undefined => this.deps.partition(marker.topic, marker.partition)?.leader
-    for (const [leader, markers] of grouped(this.queued, leaderOf)) {
+    for (const [leader, markers] of Map.groupBy(this.queued, leaderOf)) {
       if (leader === undefined) for (const marker of markers) this.acknowledge(marker)
       else if (leader === NO_NODE) for (const marker of markers) this.waitForLeader(marker)
-      else if (leader === this.deps.brokerId) for (const own of grouped(markers, (it) => it.source).values()) this.start(leader, own, false)
+      else if (leader === this.deps.brokerId)
+        for (const own of Map.groupBy(markers, (it) => it.source).values()) this.start(leader, own, false)
       else this.sendTo(leader, markers)
     }
   }
@@ -225,7 +225,7 @@ export class MarkerSender implements Sleeper {
     const slow = markers.filter((it) => slowPartitions.has(it.name))
     const others = slow.length === 0 ? markers : markers.filter((it) => !slowPartitions.has(it.name))
     if (free > 0) for (const batch of batchesOf(others, free)) this.start(brokerId, batch, false)
-    for (const [name, own] of grouped(slow, (it) => it.name)) {
+    for (const [name, own] of Map.groupBy(slow, (it) => it.name)) {
       if (requests.size >= connectionsPerBrokerMax - requestsPerBrokerMax) return
       if (!slowRequests.some((request) => request.markers.every((it) => it.name === name))) this.start(brokerId, own, true)
     }

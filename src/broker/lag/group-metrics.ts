@@ -1,5 +1,4 @@
 import { lagBetween } from '../../base/consumer-lag.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { ProgressReport } from '../../protocol/group-progress.ts'
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
@@ -54,7 +53,7 @@ export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetrics
     } else {
       writer.add(families.members, group.members.size, labels({ consumergroup: group.groupId }))
       const report = reports.get(group.groupId)
-      const reported = grouped(report?.partitions ?? [], (it) => it.topic)
+      const reported = Map.groupBy(report?.partitions ?? [], (it) => it.topic)
       for (const progress of progressOf(view, deps.view.image)) {
         writeLag(writer, deps, group.groupId, progress)
         // Without this series, KafkaConsumerGroupStuck falls back to the sums, which count dead jobs as lag.

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type Uuid } from '../../base/units.ts'
@@ -59,7 +58,8 @@ export class OffsetsBeyondEnd {
     await this.eachCommit((groupId, { id, name }, partition, offset) => {
       // A higher offset was committed after the end offset was requested.
       const isBeyond = offset > (endOf(id, partition) ?? Infinity) && offset <= (highest.get(id)?.get(partition) ?? 0)
-      if (isBeyond && (byGroup.has(groupId) || byGroup.size < groupsMax)) addTo(byGroup, groupId, partitionName(name, partition))
+      if (isBeyond && (byGroup.has(groupId) || byGroup.size < groupsMax))
+        byGroup.getOrInsert(groupId, []).push(partitionName(name, partition))
     })
     this.latest = [...byGroup].map(([subject, all]) => ({
       kind: 'offset-beyond-log-end',

@@ -1,5 +1,5 @@
 import { countsUncommitted, progressState } from '../../base/consumer-lag.ts'
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { type Millis, NO_EPOCH, NO_NODE, NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import type { GroupView } from '../../coordinators/groups/group-state-machine.ts'
@@ -69,7 +69,7 @@ export class ProgressMonitor {
 
   /** Asks the leaders now. By group id. */
   async report(groups: readonly GroupView[]): Promise<Map<string, ProgressReport>> {
-    const byGroup = grouped(await this.observe(await this.positionsOf(groups)), (it) => it.groupId)
+    const byGroup = Map.groupBy(await this.observe(await this.positionsOf(groups)), (it) => it.groupId)
     const { image } = this.deps.view
     return new Map(
       groups.map(({ group: { groupId: id } }) => [id, { isQueuePart: isQueuePart(image, id), partitions: byGroup.get(id) ?? [] }]),
@@ -121,7 +121,7 @@ export class ProgressMonitor {
   /** Omits the positions whose backlog is unknown. Their waits continue. */
   private async observe(positions: readonly Position[]) {
     const { clock, view, nodeId, backlogs } = this.deps
-    const byLeader = grouped(positions, (it) => view.image.topics.byName(it.topic)?.partitions[it.partition]?.leader ?? NO_NODE)
+    const byLeader = Map.groupBy(positions, (it) => view.image.topics.byName(it.topic)?.partitions[it.partition]?.leader ?? NO_NODE)
     const measured = await Promise.all([...byLeader].map(([id, own]) => (id === nodeId ? backlogs.measure(own) : this.askLeader(id, own))))
     const slices = new TimeSlices(clock)
     const rows = []
@@ -148,11 +148,11 @@ export class ProgressMonitor {
     const found = new Map<Position, Backlog>()
     const keyOf = ({ topic, partition, from }: BacklogQuery): string => `${topic} ${partition} ${from}`
     // The groups that have caught up with a partition share one query.
-    const byQuery = grouped(positions, keyOf)
+    const byQuery = Map.groupBy(positions, keyOf)
     const queries = [...byQuery.values()].flatMap((it) => it.slice(0, 1))
     try {
       for (const batch of chunked(queries, queriesPerRequestMax)) {
-        const topics = [...grouped(batch, (it) => it.topic)].map(([topic, own]) => ({
+        const topics = [...Map.groupBy(batch, (it) => it.topic)].map(([topic, own]) => ({
           topic,
           partitions: own.map(({ partition, from }) => ({ partition, leaderEpoch: NO_EPOCH, ...backlogField.write({ from }) })),
         }))

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { Log } from '../../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../../base/units.ts'
 import { takesEffect } from '../../config/ineffective-configs.ts'
@@ -198,7 +197,7 @@ function warnAboutIneffectiveConfigs(log: Log, brokerId: NodeId, records: readon
     const { resourceType, resourceName, name } = record.message
     const resource = { type: resourceType, name: resourceName }
     const isOtherBroker = resource.type === ResourceType.BROKER && resource.name !== '' && resource.name !== String(brokerId)
-    if (!isOtherBroker && name !== recoveryOffsetKey && !takesEffect(resource, name)) addTo(resourcesByConfig, name, resource)
+    if (!isOtherBroker && name !== recoveryOffsetKey && !takesEffect(resource, name)) resourcesByConfig.getOrInsert(name, []).push(resource)
   }
   for (const [name, [first, ...others]] of resourcesByConfig) {
     if (first === undefined) continue

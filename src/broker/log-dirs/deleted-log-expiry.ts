@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Timestamp } from '../../base/units.ts'
 import type { DeletedReplica } from '../../protocol/deleted-topics.ts'
 
@@ -23,7 +22,7 @@ export function selectExpired<Log extends { readonly manifest: Pick<DeletedRepli
   const oldestFirst = kept.toSorted((a, b) => a.manifest.deletedAt - b.manifest.deletedAt)
   let count = kept.length
   let freedBytes = 0
-  for (const logs of grouped(oldestFirst, (it) => it.manifest.topicId).values()) {
+  for (const logs of Map.groupBy(oldestFirst, (it) => it.manifest.topicId).values()) {
     if (logs.some((it) => it.manifest.deletedAt <= deletedUntil)) expired.push({ logs, reason: 'its retention has passed' })
     else if (freedBytes < missingBytes) expired.push({ logs, reason: 'disk space is low' })
     else if (count > keptLogsMax) expired.push({ logs, reason: 'too many deleted logs are kept' })

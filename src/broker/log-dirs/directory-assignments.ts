@@ -1,5 +1,4 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
@@ -180,13 +179,13 @@ export class DirectoryAssignments {
   }
 
   private buildRequest(batch: readonly DirectoryAssignment[]): AssignReplicasToDirsRequestDraft {
-    const byDirectory = grouped(batch, (it) => it.directory)
+    const byDirectory = Map.groupBy(batch, (it) => it.directory)
     return {
       brokerId: this.brokerId,
       brokerEpoch: this.brokerEpoch(),
       directories: [...byDirectory].map(([id, assignments]) => ({
         id,
-        topics: [...grouped(assignments, (it) => it.topicId)].map(([topicId, list]) => ({
+        topics: [...Map.groupBy(assignments, (it) => it.topicId)].map(([topicId, list]) => ({
           topicId,
           partitions: list.map(({ partition }) => ({ partitionIndex: partition })),
         })),

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
@@ -76,7 +75,7 @@ export class IsrWithdrawals {
     const body = {
       brokerId,
       brokerEpoch: this.options.brokerEpoch(),
-      topics: [...grouped(partitions, (it) => it.topicId)].map(([topicId, states]) => ({
+      topics: [...Map.groupBy(partitions, (it) => it.topicId)].map(([topicId, states]) => ({
         topicId,
         partitions: states.map((state) => this.withoutThisBroker(state)),
       })),

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { DiskError, type Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
@@ -80,5 +79,5 @@ function advanceLogStart(partition: HostedPartition, offset: number): void {
 
 function byLeader(partitions: readonly HostedPartition[]): ReadonlyMap<NodeId, readonly HostedPartition[]> {
   const following = partitions.filter(({ replica }) => replica.role === 'follower' && replica.leader >= 0)
-  return grouped(following, (it) => it.replica.leader)
+  return Map.groupBy(following, (it) => it.replica.leader)
 }

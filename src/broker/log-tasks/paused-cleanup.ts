@@ -1,5 +1,4 @@
 // Reports the records that the end of a recovery would delete, because no broker may have known a topic's latest settings (decision 0161).
-import { grouped } from '../../base/grouped.ts'
 import type { Offset } from '../../base/units.ts'
 import type { TopicConfig } from '../../config/server-config.ts'
 import { followsSourceStart } from '../../metadata/mirror-settings.ts'
@@ -17,7 +16,7 @@ export function pausedCleanupFindings(context: Context, partitions: Iterable<Hos
   const { view, settings } = context
   if (recoveryOffsetOf(view.image) === null) return []
   const leaders = [...partitions].filter((it) => it.isLeader && it.log.failure === null && !it.topic.startsWith('__'))
-  return [...grouped(leaders, (it) => it.topic)].flatMap(([topic, ofTopic]) => {
+  return [...Map.groupBy(leaders, (it) => it.topic)].flatMap(([topic, ofTopic]) => {
     const config = settings.of(topic).topic
     const expires = config.cleanupPolicy.includes('delete') && !followsSourceStart(view.image, topic)
     const counts = ofTopic.map((it) => {

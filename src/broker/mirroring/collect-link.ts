@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { mirrorFamilies } from '../../base/metrics/families/mirrors.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
@@ -13,19 +12,19 @@ export function collectLink(writer: MetricWriter, fetcher: LinkFetcher, coordina
   const stateOf = (it: MirrorPartition): string => mirrorStateOf(it.hosted)?.state ?? ''
   writer.add(mirrorFamilies.bytes, fetcher.throttle.totalBytes, labels({ link }))
   writer.add(mirrorFamilies.missedOffsets, fetcher.reporter.missedOffsets, labels({ link }))
-  for (const [state, all] of grouped(leaders, stateOf)) writer.add(mirrorFamilies.partitions, all.length, labels({ link, state }))
+  for (const [state, all] of Map.groupBy(leaders, stateOf)) writer.add(mirrorFamilies.partitions, all.length, labels({ link, state }))
 
   const problems = [
     ...leaders.map((it) => mirrorStateOf(it.hosted)?.problem || it.status().problem),
     ...(coordinator?.problems.map((it) => it.problem) ?? []),
   ]
-  for (const [problem, all] of grouped(problems, (it) => it))
+  for (const [problem, all] of Map.groupBy(problems, (it) => it))
     if (problem !== '') writer.add(mirrorFamilies.problems, all.length, labels({ link, problem }))
   if (coordinator !== undefined && coordinator.offsetsAgeMs >= 0)
     writer.add(mirrorFamilies.groupOffsetsAge, coordinator.offsetsAgeMs / 1000, labels({ link }))
 
   const mirrors = leaders.filter((it) => stateOf(it) !== 'stopped' && stateOf(it) !== 'fenced')
-  for (const [topic, all] of grouped(mirrors, (it) => it.hosted.topic)) {
+  for (const [topic, all] of Map.groupBy(mirrors, (it) => it.hosted.topic)) {
     const pairs = labels({ link, topic })
     writer.add(
       mirrorFamilies.lagRecords,

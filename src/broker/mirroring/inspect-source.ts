@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Finding } from '../../metadata/promotions.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import type { RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
@@ -22,7 +21,7 @@ export async function inspectSource(
     const { clusterId, nextProducerId, mirrorStates } = source
     if (clusterId === context.identity.clusterId)
       throw new SourceError('same-cluster', `The source has this cluster's id, ${clusterId}. A cluster cannot mirror itself.`)
-    const comparisons = grouped(await compareLogs(context, client, source, request.compare), (it) => it.topic)
+    const comparisons = Map.groupBy(await compareLogs(context, client, source, request.compare), (it) => it.topic)
     const topics = [...source.topics.values()].map((it) => ({ ...it, comparison: comparisons.get(it.name) ?? [] }))
     const checked = request.promotion && { isChecked: true, findings: await check(request.promotion) }
     return {

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { javaHashCode } from '../../base/java-hash.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { Timer } from '../../base/ports.ts'
@@ -116,7 +115,7 @@ export class MirrorManager {
 
   private reconcileFetchers(links: readonly MirrorLink[]): void {
     stopUnless(this.fetchers, (_, fetcher) => links.some((link) => fetcher.serves(link)))
-    const byLink = grouped(this.partitions.values(), (it) => it.link)
+    const byLink = Map.groupBy(this.partitions.values(), (it) => it.link)
     for (const link of links) {
       const fetcher = this.fetchers.get(link.name) ?? new LinkFetcher(this.context, link)
       this.fetchers.set(link.name, fetcher)

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { LastingFailure } from '../../base/lasting-failure.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
@@ -126,7 +125,7 @@ export class AlterPartitionManager {
     return {
       brokerId: this.brokerId,
       brokerEpoch: this.brokerEpoch(),
-      topics: [...grouped(batch, (it) => it.proposal.topicId)].map(([topicId, list]) => ({
+      topics: [...Map.groupBy(batch, (it) => it.proposal.topicId)].map(([topicId, list]) => ({
         topicId,
         partitions: list.map(({ partition, proposal }) => ({
           partitionIndex: partition.partition,

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import { type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
@@ -12,11 +11,11 @@ export interface UndecidedLog extends ListedSetAside {
 
 /** One finding for each reason and severity. */
 export function setAsideFindings(broker: NodeId, undecided: readonly UndecidedLog[]): NodeFinding[] {
-  return [...grouped(undecided, (it) => it.isWarning)].flatMap(([isWarning, logs]) => findingsOf(broker, logs, isWarning))
+  return [...Map.groupBy(undecided, (it) => it.isWarning)].flatMap(([isWarning, logs]) => findingsOf(broker, logs, isWarning))
 }
 
 function findingsOf(broker: NodeId, logs: readonly ListedSetAside[], isWarning: boolean): NodeFinding[] {
-  return [...grouped(logs, (it) => it.reason)].map(([reason, own]) => {
+  return [...Map.groupBy(logs, (it) => it.reason)].map(([reason, own]) => {
     const ranges = own.slice(0, rangesNamedMax).map(rangeText).join(', ')
     const more = own.length > rangesNamedMax ? ` and ${own.length - rangesNamedMax} more` : ''
     return {

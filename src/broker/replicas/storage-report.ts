@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { StorageReport } from '../../protocol/repair-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { spaceOf } from '../log-dirs/directories.ts'
@@ -11,7 +10,7 @@ interface Context extends Pick<BrokerContext, 'directories'> {
 
 /** The free space and replica sizes by which the controller places its automatic moves. */
 export function storageReport({ ports, directories, view }: Context, partitions: Iterable<HostedPartition>): StorageReport {
-  const byDirectory = grouped(partitions, (it) => it.directory)
+  const byDirectory = Map.groupBy(partitions, (it) => it.directory)
   return {
     directories: directories.flatMap((directory) => {
       const space = directory.failure === null ? spaceOf(ports.disk, directory) : null

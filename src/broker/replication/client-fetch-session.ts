@@ -1,6 +1,5 @@
 import type { Borrowed } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
-import { addTo } from '../../base/grouped.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import { compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -145,7 +144,9 @@ export class ClientFetchSession {
         partitionMaxBytes: partition.bytesMax ?? partitionMaxBytes,
       }
       const { compaction } = partition
-      addTo(topics, partition.topicId, compaction === undefined ? position : { ...position, ...compactionStateField.write(compaction) })
+      topics
+        .getOrInsert(partition.topicId, [])
+        .push(compaction === undefined ? position : { ...position, ...compactionStateField.write(compaction) })
     }
     const drafts: TopicDraft[] = []
     for (const [topicId, ofTopic] of topics) drafts.push({ topicId, partitions: ofTopic })
@@ -156,7 +157,7 @@ export class ClientFetchSession {
     const topics = new Map<Uuid, number[]>()
     for (const [name, partition] of this.forgotten) {
       this.known.delete(name)
-      addTo(topics, partition.topicId, partition.partition)
+      topics.getOrInsert(partition.topicId, []).push(partition.partition)
     }
     return [...topics].map(([topicId, partitions]) => ({ topicId, partitions }))
   }

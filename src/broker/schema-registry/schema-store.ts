@@ -1,6 +1,5 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { BoundedCache } from '../../base/bounded-cache.ts'
-import { grouped } from '../../base/grouped.ts'
 import { messageOf, printable, truncated } from '../../base/log-text.ts'
 import type { Ports } from '../../base/ports.ts'
 import { sleep, yieldToEventLoop } from '../../base/time-slices.ts'
@@ -216,7 +215,7 @@ export class SchemaStore {
   /** Runs after a complete read, because a later record can replace one that is not usable. */
   private logDropped(): void {
     const entries = [...this.cached.dropped.values()].filter((it) => !this.loggedEntries.has(it))
-    for (const [owner, ofOwner] of grouped(entries, (it) => it.owner)) {
+    for (const [owner, ofOwner] of Map.groupBy(entries, (it) => it.owner)) {
       const reasons = truncated(ofOwner.map((it) => it.reason).join('; '), droppedCharsMax)
       const message = printable(`The schema registry skips data of ${owner} in ${SCHEMAS_TOPIC}: ${reasons}.`)
       const offset = ofOwner.reduce((first, it) => Math.min(first, it.offset), Infinity)

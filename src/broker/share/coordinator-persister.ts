@@ -1,5 +1,4 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { addTo } from '../../base/grouped.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
@@ -155,7 +154,7 @@ export class CoordinatorPersister implements Persister {
       if (leaderEpoch === NO_EPOCH) this.deps.createStateTopic()
       if (leader === NO_NODE) this.complete({ queue, call }, noCoordinator)
       else if (leader === this.deps.brokerId) void this.send(leader, call, [{ queue, call }])
-      else addTo(remote, `${leader} ${call.request.api} ${call.request.key.groupId}`, { queue, call, leader })
+      else remote.getOrInsert(`${leader} ${call.request.api} ${call.request.key.groupId}`, []).push({ queue, call, leader })
     }
     for (const attempts of remote.values()) {
       const oldest = attempts.reduce((a, b) => (b.call.deadline < a.call.deadline ? b : a))

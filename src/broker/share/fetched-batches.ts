@@ -1,5 +1,4 @@
 import { int32At, int64At } from '../../base/big-endian.ts'
-import { grouped } from '../../base/grouped.ts'
 import {
   attributesAtByte,
   baseOffsetAt,
@@ -28,7 +27,7 @@ export interface LocatedBatch extends FetchedBatch {
 
 /** The batches of a read, from their headers alone. */
 export function locateBatches(read: CommittedRead): readonly LocatedBatch[] {
-  const abortedByProducer = read.aborted === undefined ? null : grouped(read.aborted, (it) => it.producerId)
+  const abortedByProducer = read.aborted === undefined ? null : Map.groupBy(read.aborted, (it) => it.producerId)
   const batches: LocatedBatch[] = []
   for (const piece of read.records) {
     for (let from = 0, to = 0; from < piece.length; from = to) {

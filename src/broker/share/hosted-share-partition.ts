@@ -1,5 +1,4 @@
 import type { ContainedErrors } from '../../base/containment.ts'
-import { addTo } from '../../base/grouped.ts'
 import { quoted } from '../../base/log-text.ts'
 import { clipped, offsetCount } from '../../base/offset-ranges.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
@@ -801,7 +800,7 @@ export class HostedSharePartition implements Sleeper {
   }
 
   private outcomeOfWrite(writeId: number): Promise<StateResult> {
-    return new Promise((resolve) => addTo(this.writeWaiters, writeId, resolve))
+    return new Promise((resolve) => this.writeWaiters.getOrInsert(writeId, []).push(resolve))
   }
 
   private async outcomeOfCopies(offsets: readonly Offset[], written: StateResult | Promise<StateResult>): Promise<StateResult> {

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -60,7 +59,7 @@ function exchange(
   { api, groupId, requests }: StateRequestBatch,
   options: { readonly timeoutMs: Millis },
 ): Promise<StateResponse> {
-  const byTopic = grouped(requests, (it) => it.key.topicId)
+  const byTopic = Map.groupBy(requests, (it) => it.key.topicId)
   const body = { groupId, topics: Array.from(byTopic, ([topicId, ofTopic]) => ({ topicId, partitions: ofTopic.map(partitionEntryOf) })) }
   switch (api) {
     case 'initialize':

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { tieredStorageFamilies as families } from '../../base/metrics/families/tiered-storage.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { RemoteReader } from '../../log/remote/remote-reader.ts'
@@ -19,7 +18,7 @@ export function collectTiering(
   writer.add(families.fetchRequests, reader.stats.requests)
   writer.add(families.fetchErrors, reader.stats.errors)
   writer.add(families.cachedBytes, reader.cachedBytes)
-  for (const [topic, replicas] of grouped(partitions, (it) => it.hosted.topic)) {
+  for (const [topic, replicas] of Map.groupBy(partitions, (it) => it.hosted.topic)) {
     const pairs = labels({ topic })
     const statuses = replicas.map((it) => it.status())
     const leaders = statuses.filter((it) => it.isLeader)

@@ -3,7 +3,6 @@
 // Promise: a suspended feed is resumed unless the leader's session holds its exact position, and has reported no change there. Resuming is
 // always safe, because the feed then fetches as usual, and handles every error itself.
 import { assert, unreachable } from '../../base/assert.ts'
-import { grouped } from '../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
@@ -110,7 +109,7 @@ export class WatchSession {
   nextRequest(): SessionPart | null {
     if (this.entries.size === 0) return null
     assert(!this.hasEnded, 'a session that has ended suspends no feed')
-    const byTopic = (positions: Map<string, WatchedPosition>) => [...grouped([...positions.values()], (it) => it.topicId)]
+    const byTopic = (positions: Map<string, WatchedPosition>) => [...Map.groupBy([...positions.values()], (it) => it.topicId)]
     const request = {
       sessionId: this.id,
       sessionEpoch: this.epoch,

@@ -9,7 +9,6 @@
 //  - Otherwise no transactional id gets that producer id again. The marker has the reserved epoch, and fences a zombie that still writes.
 import { transactionFamilies } from '../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
-import { grouped } from '../../base/grouped.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { producerEpochMax } from '../../coordinators/transactions/metadata.ts'
@@ -125,12 +124,12 @@ export class ForgottenTransactions {
     // One request clears all the transactions that are merely long.
     const running = await this.findOwners({ openOnly: true }, open)
     if (running === null) return
-    const runningByProducer = new Map(grouped(running, (it) => it.producerId))
+    const runningByProducer = new Map(Map.groupBy(running, (it) => it.producerId))
     const isOwned = ({ partition, entry }: OpenTransaction): boolean =>
       runningByProducer.get(entry.producerId)?.some((it) => mayEnd(it, partition)) ?? false
     const unowned = open.filter((it) => !isOwned(it))
     const aborts: Promise<void>[] = []
-    for (const [producerId, transactions] of grouped(unowned, (it) => it.entry.producerId)) {
+    for (const [producerId, transactions] of Map.groupBy(unowned, (it) => it.entry.producerId)) {
       const owners = await this.findOwners({ usedProducerId: producerId }, transactions)
       if (owners === null || this.task.isStopped) break
       const isInUse = owners.some((it) => mayUse(it, producerId))

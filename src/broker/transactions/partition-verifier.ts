@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Clock } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
@@ -144,7 +143,7 @@ export class PartitionVerifier {
   private sendReady(): void {
     const entries = this.ready.flatMap((transactionalId) => this.takeEntry(transactionalId) ?? [])
     this.ready = []
-    for (const [coordinator, batch] of grouped(entries, ({ request }) => this.coordinatorOf(request.transactionalId)))
+    for (const [coordinator, batch] of Map.groupBy(entries, ({ request }) => this.coordinatorOf(request.transactionalId)))
       void this.send(coordinator, batch)
   }
 
@@ -210,7 +209,7 @@ type TransactionResult = NonNullable<AddPartitionsToTxnResponseDraft['resultsByT
 
 function requestOf(entries: readonly Entry[]): AddPartitionsToTxnRequest {
   const transactions = entries.map(({ request: { transactionalId, producerId, producerEpoch, operation }, partitions }) => {
-    const byTopic = grouped(new Set(partitions.map((it) => it.partition)), (it) => it.topic)
+    const byTopic = Map.groupBy(new Set(partitions.map((it) => it.partition)), (it) => it.topic)
     const topics = Array.from(byTopic, ([name, ofTopic]) => ({ name, partitions: ofTopic.map((it) => it.partition) }))
     return { transactionalId, producerId, producerEpoch, verifyOnly: operation !== 'add', topics }
   })

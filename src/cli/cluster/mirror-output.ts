@@ -2,7 +2,6 @@ import type { LinkDescription, MirrorTopic } from '../../admin/mirrors/describe-
 import type { TopicDivergence } from '../../admin/mirrors/divergence.ts'
 import { offsetHeader, type SetAsideTopic } from '../../admin/mirrors/set-aside.ts'
 import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Finding } from '../../metadata/promotions.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
@@ -68,7 +67,7 @@ export function partitionTable(topics: readonly MirrorTopic[]): string[] {
 
 /** Lists every loss, because the operator accepts them all. */
 export function findingLines(findings: readonly Finding[]): string[] {
-  const rows = [...grouped(findings, (it) => `${it.severity} ${it.kind}`).values()].flatMap((all) =>
+  const rows = [...Map.groupBy(findings, (it) => `${it.severity} ${it.kind}`).values()].flatMap((all) =>
     all.flatMap(({ severity, kind, subject, detail }, at) => {
       if (severity === 'loss' || at < findingsPerKindMax) return [[severity, kind, subject || null, detail]]
       return at === findingsPerKindMax ? [[severity, kind, `${all.length - at} more`, 'Pass --output json to list them.']] : []

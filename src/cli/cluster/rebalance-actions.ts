@@ -18,7 +18,6 @@ import {
 } from '../../admin/rebalance/rebalance.ts'
 import { type Finished, Mover, type Progress } from '../../admin/rebalance/mover.ts'
 import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { decodeText } from '../../node/user-files.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -134,7 +133,7 @@ async function runMover(context: Context, state: ClusterState, mover: Mover, { d
       context.note(`${counted(mover.pending.length, 'further move')} did not start. To finish the plan, run this command again.`)
     throw error
   } finally {
-    for (const [reason, skipped] of grouped([...mover.skipped], ([, it]) => it))
+    for (const [reason, skipped] of Map.groupBy([...mover.skipped], ([, it]) => it))
       context.note(`Skipped the move of ${partitionList(skipped.map(([name]) => name))}: ${reason}.`)
   }
   if (mover.skipped.size > 0) throw new CommandError(`${counted(mover.skipped.size, 'move')} did not start.`)

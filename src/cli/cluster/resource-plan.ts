@@ -5,7 +5,6 @@ import type { ResourcePlan } from '../../admin/resources/apply.ts'
 import { reportOf } from '../../admin/resources/report.ts'
 import type { UnlistedAccess } from '../../admin/resources/unlisted.ts'
 import { addressOf } from '../../base/address.ts'
-import { grouped } from '../../base/grouped.ts'
 import type { Context } from './context.ts'
 import { counted } from './output.ts'
 
@@ -22,7 +21,7 @@ export async function printPlan(context: Context, plan: ResourcePlan): Promise<v
 function planLines(plan: ResourcePlan): string[] {
   const { changes, drift, unlisted, unlistedPrincipals, unlistedQuotas } = reportOf(plan)
   const counts = Array.from(
-    grouped(changes, (it) => it.action),
+    Map.groupBy(changes, (it) => it.action),
     ([action, own]) => `${own.length} to ${action}`,
   )
   return [

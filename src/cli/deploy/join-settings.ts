@@ -1,7 +1,6 @@
 // Decides which static settings a joining node takes over from the other nodes. Pure.
 //
 // A running broker's value counts. Its folder supplies the values that DescribeConfigs hides or has resolved.
-import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { withAdaptedDefaults } from '../../config/adapted-defaults.ts'
 import { directoryKeys, isSensitive } from '../../config/config-key.ts'
@@ -95,7 +94,7 @@ function agreedValue(name: string, standard: string | null, sources: readonly No
     // Generated values differ between roles.
     values.push({ id: source.id, value: decision.value === (source.generated.get(name) ?? null) ? standard : decision.value })
   }
-  const groups = [...grouped(values, (it) => it.value)]
+  const groups = [...Map.groupBy(values, (it) => it.value)]
   if (groups.length <= 1) return values[0] ?? { value: standard }
   return {
     problem: `differs: ${groups.map(([value, on]) => `${shown(name, value)} on node ${on.map((it) => it.id).join(' and ')}`).join(', ')}`,

@@ -1,5 +1,4 @@
 import { backoffMs } from '../../base/backoff.ts'
-import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
@@ -237,7 +236,7 @@ export class Member {
     }
     // The target counts as owned, because one of its partitions may start before the response arrives.
     const owned = memberEpoch === joinEpoch ? [] : [...this.hooks.held(), ...(this.target ?? [])]
-    const topicPartitions = [...grouped(owned, (it) => it.topicId)].map(([topicId, own]) => {
+    const topicPartitions = [...Map.groupBy(owned, (it) => it.topicId)].map(([topicId, own]) => {
       return { topicId, partitions: [...new Set(own.map((it) => it.partition))] }
     })
     const body = { groupId, memberId, memberEpoch, rebalanceTimeoutMs, subscribedTopicNames: this.subscription.topics, topicPartitions }

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { check } from '../../network/client/admin-error.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
@@ -52,7 +51,7 @@ export async function commitOffsets(
   { groupId, memberId, memberEpoch }: GroupMember,
   offsets: readonly (AssignedPartition & Committed & { readonly metadata?: string })[],
 ): Promise<number[]> {
-  const topics = [...grouped(offsets, (it) => it.topicId)].map(([topicId, own]) => ({
+  const topics = [...Map.groupBy(offsets, (it) => it.topicId)].map(([topicId, own]) => ({
     topicId,
     name: own[0]?.topic ?? '',
     partitions: own.map(({ partition, offset, leaderEpoch, metadata = '' }) => {

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import { brokerError, check, hasCode } from '../../network/client/admin-error.ts'
@@ -65,7 +64,7 @@ export class Starts {
   async resolve(partitions: readonly AssignedPartition[], from: Position, join: () => void): Promise<void> {
     if (from.type === 'start') return join()
     for (const { topic, partition } of partitions) this.resolving.add(partitionName(topic, partition))
-    const byLeader = grouped(partitions, (it) => this.view.leaderOf(it).id)
+    const byLeader = Map.groupBy(partitions, (it) => this.view.leaderOf(it).id)
     const joined = this.readGroupAndJoin(partitions, join)
     await Promise.all([...byLeader.values()].map((own) => this.resolveTogether(own, from, joined)))
   }

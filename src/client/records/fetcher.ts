@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { addTo, grouped, groupedRuns } from '../../base/grouped.ts'
+import { groupedRuns } from '../../base/grouped.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import {
   type Millis,
@@ -296,7 +296,7 @@ export class Fetcher {
     this.replicas = rack === undefined ? null : new ReadReplicas(this.view, rack)
     this.pageRecordsMax = batchSize * Math.ceil(pageRecordsDefault / batchSize)
     this.slices = new TimeSlices(client.ports.clock)
-    this.partitionCounts = new Map([...grouped(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
+    this.partitionCounts = new Map([...Map.groupBy(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
     const cursors = ranges.map((it) => newCursor(it))
     this.positions = cursors
     this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
@@ -488,7 +488,9 @@ export class Fetcher {
     for (const cursor of this.cursors) {
       if (cursor.isBusy || cursor.results.length > resultsMax) continue
       if (cursor.retryAt > this.resumedAt && this.view.leaderOf(cursor).epoch <= cursor.fetchEpoch) continue
-      addTo(byLeader, this.isReplaced(cursor) ? NO_NODE : (this.replicas?.choose(cursor) ?? this.view.leaderOf(cursor).id), cursor)
+      byLeader
+        .getOrInsert(this.isReplaced(cursor) ? NO_NODE : (this.replicas?.choose(cursor) ?? this.view.leaderOf(cursor).id), [])
+        .push(cursor)
     }
     return byLeader
   }

@@ -1,6 +1,5 @@
 import { unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import { addTo, grouped } from '../../base/grouped.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
@@ -503,7 +502,7 @@ export class Producer {
           wakeAt = Math.min(wakeAt, queue.readyAt(route))
           break
         case 'ready':
-          if (this.transaction?.includes(queue) !== false) addTo(byLeader, id, { queue, route })
+          if (this.transaction?.includes(queue) !== false) byLeader.getOrInsert(id, []).push({ queue, route })
           break
         default:
           unreachable(situation)
@@ -675,7 +674,7 @@ export class Producer {
     broker: { throttledUntil: Millis },
   ): Promise<(at: TopicPartition) => Outcome> {
     const { view, transaction } = this
-    const topicData = [...grouped(sent, (it) => it.queue.topic)].map(([name, own]) => ({
+    const topicData = [...Map.groupBy(sent, (it) => it.queue.topic)].map(([name, own]) => ({
       name,
       topicId: realId(view.topic(name)?.id),
       partitionData: own.map(({ queue, batch }) => ({ index: queue.partition, records: batch.sealed })),

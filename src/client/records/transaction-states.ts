@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { type BatchAt, batchHeaders } from '../../protocol/records/batch-header.ts'
@@ -48,7 +47,7 @@ export class TransactionStates {
       const { isTransactional, isControl, producerId, baseOffset, lastOffset } = batch.header
       if (baseOffset >= endOffset && byProducer.size === 0) break
       nextOffset = lastOffset + 1
-      if (isTransactional && !isControl && baseOffset < endOffset) addTo(byProducer, producerId, batch)
+      if (isTransactional && !isControl && baseOffset < endOffset) byProducer.getOrInsert(producerId, []).push(batch)
       const ended = isControl ? byProducer.get(producerId) : undefined
       if (ended === undefined) continue
       const [type] = decodeRecords(records, batch.at).map(controlTypeOf)

@@ -1,6 +1,5 @@
 import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
@@ -199,7 +198,7 @@ export class TransactionalProducer {
   ): Promise<void> {
     if (offsets.length === 0) return Promise.resolve()
     const action = `commit the offsets of group ${groupId} in a transaction`
-    const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
+    const topics = [...Map.groupBy(offsets, (it) => it.topic)].map(([name, own]) => ({
       name,
       partitions: own.map(({ partition, offset, leaderEpoch = -1, metadata = '' }) => {
         return { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, committedMetadata: metadata }
@@ -359,7 +358,7 @@ export class TransactionalProducer {
         // The records of a deleted partition are placed again.
         const wanted = [...toAdd].filter(([, at]) => this.view.leaderOf(at).errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         if (wanted.length === 0) return
-        const topics = [...grouped(new Map(wanted).values(), (it) => it.topic)]
+        const topics = [...Map.groupBy(new Map(wanted).values(), (it) => it.topic)]
         const body = {
           v3AndBelowTransactionalId: this.key.transactionalId,
           v3AndBelowProducerId: identity.producerId,

@@ -1,5 +1,4 @@
 // The acknowledgements of held jobs, as ShareFetch and ShareAcknowledge carry them.
-import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type Uuid } from '../../base/units.ts'
 import { unusedPermitsField } from '../../protocol/queues/rate-limit-fields.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
@@ -51,7 +50,7 @@ export function releaseFieldsOf(jobs: readonly HeldJob[]): Tagged {
 }
 
 export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {
-  return [...grouped(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
+  return [...Map.groupBy(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
 }
 
 export function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
@@ -66,7 +65,7 @@ export function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
 }
 
 export function byPartition(jobs: readonly HeldJob[]) {
-  return [...grouped(jobs, (it) => it.at)].map(([{ topic, topicId, partition }, own]) => ({ topic, topicId, partition, own }))
+  return [...Map.groupBy(jobs, (it) => it.at)].map(([{ topic, topicId, partition }, own]) => ({ topic, topicId, partition, own }))
 }
 
 /** A partition that the response lacks is not confirmed. */

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
@@ -299,7 +298,7 @@ export class Worker {
     // A heartbeat makes the coordinator initialize new partitions.
     if (usable.length < all.length) this.member.heartbeatNow()
     const byLeader = new Map<NodeId, AssignedPartition[]>()
-    for (const it of usable) addTo(byLeader, view.leaderOf(it).id, it)
+    for (const it of usable) byLeader.getOrInsert(view.leaderOf(it).id, []).push(it)
     return byLeader
   }
 

@@ -1,6 +1,5 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import { Deadlines } from '../../base/deadlines.ts'
-import { addTo } from '../../base/grouped.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -319,7 +318,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   }
 
   private addWaiting(transactionalId: string, request: WaitingRequest): void {
-    addTo(this.waiting, transactionalId, request)
+    this.waiting.getOrInsert(transactionalId, []).push(request)
     if (request.until < (this.waitEnds.at(transactionalId) ?? NEVER)) this.waitEnds.set(transactionalId, request.until, transactionalId)
   }
 

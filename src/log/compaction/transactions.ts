@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -30,7 +29,7 @@ export class TransactionEnds {
   onBatch(header: BatchHeader, batch: Buffer | null): void {
     const append = header.isTransactional ? producerAppendOf(header, batch) : null
     const completed = append === null ? null : this.open.apply(append)
-    if (completed?.isAborted === true) addTo(this.aborted, completed.producerId, completed)
+    if (completed?.isAborted === true) this.aborted.getOrInsert(completed.producerId, []).push(completed)
   }
 
   /** Whether the data batch belongs to an aborted transaction. */

@@ -1,5 +1,4 @@
 import { assert } from '../../base/assert.ts'
-import { addTo } from '../../base/grouped.ts'
 import type { Disk } from '../../base/ports.ts'
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { OpenFiles } from '../open-files.ts'
@@ -73,7 +72,7 @@ export class SegmentReplay {
     const exists = this.disk.exists(marker.segmentPath)
     const sizeBytes = exists ? this.disk.sizeOf(marker.segmentPath) : 0
     this.hasRemovedSegments ||= !exists
-    addTo(this.marked, marker.id.number, { marker, limitBytes: exists ? marker.limitBytes : 0, sizeBytes, writtenBytes: 0 })
+    this.marked.getOrInsert(marker.id.number, []).push({ marker, limitBytes: exists ? marker.limitBytes : 0, sizeBytes, writtenBytes: 0 })
   }
 
   private readonly onEntry = ({ number }: SegmentId, position: number, bytes: Buffer): void => {

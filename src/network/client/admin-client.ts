@@ -1,5 +1,4 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { addTo } from '../../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { Connections, type Endpoint, type RequestBody } from './connections.ts'
 import { type Dialer, withDialer } from './dialer.ts'
@@ -307,7 +306,7 @@ export class AdminClient {
         const leader = leaders.get(partitionName(at.topic, at.partition))
         if (leader === undefined) record(failure(at, topicErrors.get(at.topic) || ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
         else if (leader < 0) record(failure(at, ErrorCode.LEADER_NOT_AVAILABLE))
-        else addTo(byLeader, leader, at)
+        else byLeader.getOrInsert(leader, []).push(at)
       }
       const sendTo = async ([leader, own]: [NodeId, P[]]): Promise<void> => {
         const needed = options.retry === false ? undefined : this.router.brokers.get(leader)

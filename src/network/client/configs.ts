@@ -1,4 +1,4 @@
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -158,7 +158,7 @@ async function inBatches<R extends ConfigResource>(
   send: (broker: NodeId | null, batch: readonly R[]) => Promise<void>,
 ): Promise<void> {
   const outcomes = await Promise.allSettled(
-    [...grouped(resources, brokerOf)].map(async ([broker, own]) => {
+    [...Map.groupBy(resources, brokerOf)].map(async ([broker, own]) => {
       for (const batch of chunked(own, resourcesPerRequestMax)) await send(broker, batch)
     }),
   )

@@ -1,5 +1,5 @@
 // Commits group offsets that come from another cluster, or from the bucket.
-import { chunked, grouped } from '../../base/grouped.ts'
+import { chunked } from '../../base/grouped.ts'
 import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -34,7 +34,7 @@ export async function commitCopiedOffsets(
   offsets: readonly GroupOffset[],
   attempt: RetryOptions,
 ): Promise<Map<string, number>> {
-  const byGroup = grouped(offsets, (it) => it.group)
+  const byGroup = Map.groupBy(offsets, (it) => it.group)
   const refused = new Map<string, number>()
   const commit = async (group: string, coordinator: NodeId, own: readonly GroupOffset[]): Promise<void> => {
     const request = commitRequest(group, own, mirrorVersions)
@@ -44,7 +44,7 @@ export async function commitCopiedOffsets(
       return check(code, `commit the offsets of group ${group}`)
     if (request.topics.length === 1) return void refused.set(group, code)
     // The members may read only some of the topics.
-    for (const ofTopic of grouped(own, (it) => it.topic).values()) await commit(group, coordinator, ofTopic)
+    for (const ofTopic of Map.groupBy(own, (it) => it.topic).values()) await commit(group, coordinator, ofTopic)
   }
   await forEachCoordinator(client, [...byGroup.keys()], async (group, coordinator) => {
     for (const chunk of chunked(byGroup.get(group) ?? [], offsetsPerCommitMax)) await commit(group, coordinator, chunk)
@@ -59,11 +59,11 @@ export async function commitCopiedShareOffsets(
   offsets: readonly GroupOffset[],
   attempt: RetryOptions,
 ): Promise<Map<string, number>> {
-  const byGroup = grouped(offsets, (it) => it.group)
+  const byGroup = Map.groupBy(offsets, (it) => it.group)
   const options = { ...attempt, connection: byName.connection }
   const refused = new Map<string, number>()
   await forEachCoordinator(client, [...byGroup.keys()], async (groupId, coordinator) => {
-    const topics = [...grouped(byGroup.get(groupId) ?? [], (it) => it.topic)].map(([topicName, own]) => ({
+    const topics = [...Map.groupBy(byGroup.get(groupId) ?? [], (it) => it.topic)].map(([topicName, own]) => ({
       topicName,
       partitions: own.map((it) => ({ partitionIndex: it.partition, startOffset: it.offset, ...finishedRangesTag(it.finished) })),
     }))
@@ -95,7 +95,7 @@ export async function forEachCoordinator(
 }
 
 function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number> | null) {
-  const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
+  const topics = [...Map.groupBy(offsets, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({
       partitionIndex: it.partition,

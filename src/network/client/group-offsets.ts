@@ -1,5 +1,4 @@
 // Reads the committed offsets of classic, consumer and streams groups. Share groups have share-progress.ts.
-import { grouped } from '../../base/grouped.ts'
 import type { Epoch, NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -88,7 +87,7 @@ export function offsetsIn({ topics }: Pick<FetchedGroup, 'topics'>): FetchedOffs
 }
 
 function offsetFetchTopics(partitions: readonly TopicPartition[]) {
-  return [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({ name, partitionIndexes: own.map((it) => it.partition) }))
+  return [...Map.groupBy(partitions, (it) => it.topic)].map(([name, own]) => ({ name, partitionIndexes: own.map((it) => it.partition) }))
 }
 
 /** Below `batchedVersion`, the request covers only the first group. */

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
@@ -34,7 +33,7 @@ export async function listOffsets(
   const results = await client.toLeaders(
     partitions,
     async (leader, own, attempt) => {
-      const topics = [...grouped(own, (it) => it.topic)].map(([name, all]) => ({
+      const topics = [...Map.groupBy(own, (it) => it.topic)].map(([name, all]) => ({
         name,
         partitions: all.map((it) => ({ partitionIndex: it.partition, timestamp })),
       }))

@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type AclBinding, matchesFilter } from '../security/acls/acl-filter.ts'
@@ -14,7 +13,7 @@ export function describeAclsHandler(image: () => ClusterImage, hasAuthorizer: bo
       return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'DescribeAclsRequest contains UNKNOWN elements', resources: [] }
     const byPattern = new Map<string, AclBinding[]>()
     for (const acl of image().security.accessControlEntries()) {
-      if (matchesFilter(filter, acl)) addTo(byPattern, `${acl.resourceType}:${acl.patternType}:${acl.resourceName}`, acl)
+      if (matchesFilter(filter, acl)) byPattern.getOrInsert(`${acl.resourceType}:${acl.patternType}:${acl.resourceName}`, []).push(acl)
     }
     const resources = [...byPattern.values()].flatMap((acls) =>
       acls.slice(0, 1).map(({ resourceType, resourceName, patternType }) => ({ resourceType, resourceName, patternType, acls })),

@@ -1,4 +1,4 @@
-import { addTo, countBy } from '../../base/grouped.ts'
+import { countBy } from '../../base/grouped.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler } from './handlers.ts'
@@ -7,7 +7,8 @@ import type { Handler } from './handlers.ts'
 export function describeUserScramCredentialsHandler(image: () => ClusterImage): Handler<'describeUserScramCredentials'> {
   return ({ users }) => {
     const stored = new Map<string, { mechanism: number; iterations: number }[]>()
-    for (const { name, mechanism, iterations } of image().security.scramCredentials()) addTo(stored, name, { mechanism, iterations })
+    for (const { name, mechanism, iterations } of image().security.scramCredentials())
+      stored.getOrInsert(name, []).push({ mechanism, iterations })
     const names = users === null || users.length === 0 ? stored.keys() : users.map((it) => it.name)
     const timesNamed = countBy(names, (name) => name)
     const results = [...timesNamed].map(([user, times]) => {

@@ -1,11 +1,10 @@
-import { grouped } from '../../base/grouped.ts'
 import type { StoreProblem } from '../../base/tls-settings.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 
 /** A node's problems with its stores, for `health`. Listeners often share a store, so each cause is reported once. */
 export function tlsFindings(nodeId: NodeId, problems: readonly StoreProblem[]): NodeFinding[] {
-  return [...grouped(problems, (it) => `${it.isRefusal} ${it.message}`).values()].flatMap((group) => {
+  return [...Map.groupBy(problems, (it) => `${it.isRefusal} ${it.message}`).values()].flatMap((group) => {
     if (group[0] === undefined) return []
     const { isRefusal, message: cause } = group[0]
     const node = `Node ${nodeId} (${group.map((it) => it.owner).join(', ')})`

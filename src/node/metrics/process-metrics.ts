@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { constants, monitorEventLoopDelay, performance, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics } from 'node:v8'
-import { grouped } from '../../base/grouped.ts'
 import { counter, gauge } from '../../base/metrics/family.ts'
 import { labels, MetricWriter } from '../../base/metrics/writer.ts'
 
@@ -105,7 +104,7 @@ function addActiveObjects(writer: MetricWriter): void {
   }
   for (const [kind, names] of Object.entries(types)) {
     const family = gauge(`nodejs_active_${kind}`, `Active ${kind} of the event loop.`, ['type'])
-    for (const [type, all] of grouped(names, (it) => it)) writer.add(family, all.length, labels({ type }))
+    for (const [type, all] of Map.groupBy(names, (it) => it)) writer.add(family, all.length, labels({ type }))
   }
 }
 
@@ -148,8 +147,10 @@ class GcDurations {
   }
 
   private record(kind: string, seconds: number): void {
-    const durations = this.kinds.get(kind) ?? { sum: 0, buckets: gcBoundsSeconds.map((bound) => ({ bound, count: 0 })) }
-    this.kinds.set(kind, durations)
+    const durations = this.kinds.getOrInsertComputed(kind, () => ({
+      sum: 0,
+      buckets: gcBoundsSeconds.map((bound) => ({ bound, count: 0 })),
+    }))
     durations.sum += seconds
     for (const bucket of durations.buckets) if (seconds <= bucket.bound) bucket.count += 1
   }

@@ -13,8 +13,7 @@ export function clientTlsStores(ports: CredentialPorts): CredentialSource {
     async credentialsOf(settings) {
       const { ReloadingCredentials } = await import('./reloading-credentials.ts')
       const key = JSON.stringify(settings)
-      const credentials = loaded.get(key) ?? new ReloadingCredentials(ports, settings)
-      loaded.set(key, credentials)
+      const credentials = loaded.getOrInsertComputed(key, () => new ReloadingCredentials(ports, settings))
       return credentials
     },
   }

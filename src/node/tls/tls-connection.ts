@@ -67,8 +67,7 @@ export function secureOutgoing(
   return new Promise((resolve, reject) => {
     const { host, port } = remote
     const address = `${host}:${port}`
-    const known = sessions.get(clientContext) ?? new Map<string, Buffer>()
-    sessions.set(clientContext, known)
+    const known = sessions.getOrInsertComputed(clientContext, () => new Map<string, Buffer>())
     const session = known.get(address)
     // RFC 8446 recommends using a ticket once. Each connection brings a new one.
     known.delete(address)

@@ -2,7 +2,6 @@
 // messages of map fields. The one for Node does not, and the one for Java counts the messages that the registered text declares. So a path
 // can have several meanings when decoding. Encoding counts as Java does.
 import type { DescriptorProto, FileDescriptorProto } from '@bufbuild/protobuf/wkt'
-import { grouped } from '../../base/grouped.ts'
 import { SchemaError } from '../codec.ts'
 import { inlineMessages } from './proto-text.ts'
 
@@ -30,7 +29,7 @@ export class MessageIndexes {
   constructor(file: FileDescriptorProto) {
     const list = (order: Convention): IndexedMessage[] => listMessages(file.messageType, { name: file.package, indexes: [] }, order)
     this.messages = list(declaredFirst)
-    this.byPath = grouped([...this.messages, ...list(withoutMapEntries), ...list(withMapEntries)], (it) => it.indexes.join())
+    this.byPath = Map.groupBy([...this.messages, ...list(withoutMapEntries), ...list(withMapEntries)], (it) => it.indexes.join())
   }
 
   has(indexes: readonly number[]): boolean {

@@ -10,7 +10,6 @@ import {
 } from '@bufbuild/protobuf'
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { FeatureSet_FieldPresence } from '@bufbuild/protobuf/wkt'
-import { grouped } from '../../base/grouped.ts'
 import { exceedsLimit, LimitError, Traversal } from '../traversal.ts'
 import { unreadable } from '../markers.ts'
 import { checkPayload } from './payload-check.ts'
@@ -62,7 +61,7 @@ export function decodePartially(root: DescMessage, payload: Uint8Array, registry
 
   function readMessage(type: DescMessage, bytes: Uint8Array): JsonObject {
     const members = new Map(Object.entries(convert(type, new Uint8Array())))
-    for (const [number, parts] of grouped(partsOf(bytes, traversal), (it) => it.number)) {
+    for (const [number, parts] of Map.groupBy(partsOf(bytes, traversal), (it) => it.number)) {
       const field = type.fields.find((it) => it.number === number) ?? registry.getExtensionFor(type, number)
       if (field !== undefined)
         members.set(
@@ -81,7 +80,7 @@ export function decodePartially(root: DescMessage, payload: Uint8Array, registry
         (error) => [readInvalid(field.message, [part], error)],
       )
     const readInvalidEntry = (part: Part, error: unknown): JsonValue => {
-      const entry = grouped(partsOf(part.content, traversal), (it) => it.number)
+      const entry = Map.groupBy(partsOf(part.content, traversal), (it) => it.number)
       const keyOnly = new BinaryWriter()
         .tag(part.number, part.wireType)
         .bytes(joined(entry.get(1) ?? [], 'bytes'))

@@ -2,7 +2,6 @@
 import { isFieldSet, type Registry } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
 import { FieldDescriptorProto_Label as Label, FieldDescriptorProto_Type as FieldType } from '@bufbuild/protobuf/wkt'
-import { grouped } from '../../base/grouped.ts'
 import { shortestFloat } from '../exact-json.ts'
 import { type LinkedSchema, scopeOf } from './linker.ts'
 import { type Options, printOptions } from './options.ts'
@@ -59,7 +58,7 @@ class ProtoPrinter {
       }
     }
     const oneofs = 'oneofDecl' in parent ? parent.oneofDecl : []
-    for (const [owner, members] of grouped(fields, (it) => (isInOneof(it) ? oneofs[it.oneofIndex] : undefined) ?? it)) {
+    for (const [owner, members] of Map.groupBy(fields, (it) => (isInOneof(it) ? oneofs[it.oneofIndex] : undefined) ?? it)) {
       for (const it of members) if (inline.has(it)) printUpToInlineMessage()
       const lines = members.flatMap((it) => this.field(it, inline.get(it), scope))
       if (!('extendee' in owner)) result.push(block(`oneof ${owner.name}`, this.optionLines(owner.options), lines))

@@ -1,5 +1,4 @@
 import type { SetAsideEntry } from '../../admin/set-aside/list.ts'
-import { addTo } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import { isStrayName, parsePartitionName } from '../../log/directory-names.ts'
 import { partitionMetadataName } from '../../log/options.ts'
@@ -58,7 +57,7 @@ export class SurvivalChecker {
   afterPowerLoss(): void {
     const { world, topics, count } = this.context
     this.holders = new Map()
-    for (const node of world.nodes.keys()) for (const id of this.recordsOn(node, isReplica)) addTo(this.holders, id, node)
+    for (const node of world.nodes.keys()) for (const id of this.recordsOn(node, isReplica)) this.holders.getOrInsert(id, []).push(node)
     this.acknowledged = topics.flatMap((it) => it.writes).filter((it) => it.offset !== null && !it.mayBeLost)
     const identified = new Set([...world.nodes.keys()].flatMap((node) => [...this.recordsOn(node, isReplicaWithTopicId)]))
     // No checksum covers the epoch, and the same reports can come from intact logs, of which the longer one has diverged.

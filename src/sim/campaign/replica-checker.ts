@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import { type Epoch, type NodeId, type Offset, partitionName } from '../../base/units.ts'
 import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type PartitionImage, RECOVERED } from '../../metadata/partition-image.ts'
@@ -129,7 +128,7 @@ export class ReplicaChecker {
         if (hosted.replica.role === 'none' || hosted.log.failure !== null) continue
         const key = `${hosted.name} (${hosted.topicId})`
         const seen = { node: id, hosted, bytes: this.bytesOf(id, hosted), isCorrupt: this.corruption.has(id, directoryOf(hosted)) }
-        addTo(found, key, seen)
+        found.getOrInsert(key, []).push(seen)
       }
     }
     return found

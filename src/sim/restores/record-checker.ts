@@ -1,4 +1,3 @@
-import { addTo } from '../../base/grouped.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import { checkRule } from '../violation.ts'
 import type { Medium } from './media.ts'
@@ -74,7 +73,7 @@ export class RecordChecker {
 
   private addLog({ location, topicId, values }: StoredLog, found: Map<string, string[]>): void {
     for (const value of values) {
-      addTo(found, value, location)
+      found.getOrInsert(value, []).push(location)
       if (topicId !== null && !this.topicIds.has(value)) this.topicIds.set(value, topicId)
     }
   }

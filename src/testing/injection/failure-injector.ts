@@ -94,8 +94,7 @@ export class FailureInjector {
   }
 
   private orderOf(connection: ConnectionContext): ConnectionOrder {
-    const order = this.orders.get(connection) ?? new ConnectionOrder(connection)
-    this.orders.set(connection, order)
+    const order = this.orders.getOrInsertComputed(connection, () => new ConnectionOrder(connection))
     return order
   }
 

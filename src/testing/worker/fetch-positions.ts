@@ -48,8 +48,7 @@ export class FetchPositions {
   ): void {
     if (isInternalClient(clientId)) return
     if (!this.connections.has(connection)) this.forgetClosed()
-    const positions = this.connections.get(connection) ?? new Map<string, FetchPosition>()
-    this.connections.set(connection, positions)
+    const positions = this.connections.getOrInsertComputed(connection, () => new Map<string, FetchPosition>())
     for (const { topic, topicId, partitions } of topics) {
       for (const { partition, fetchOffset } of partitions) {
         const name = partitionName(topicName(topicId) ?? topic, partition)

@@ -52,8 +52,7 @@ export class LocalLogins {
       const now = this.deps.ports.clock.wall()
       return this.start(id, checked, 'header', { startedAt: now, renewedAt: now, expiresAt: checked.expiresAt })
     }
-    const login = this.pending.get(id) ?? start().finally(() => this.pending.delete(id))
-    this.pending.set(id, login)
+    const login = this.pending.getOrInsertComputed(id, () => start().finally(() => this.pending.delete(id)))
     return login
   }
 

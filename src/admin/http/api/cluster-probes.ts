@@ -67,8 +67,9 @@ export class ClusterProbes {
   }
 
   private probeOf(broker: BrokerImage): RefreshedValue<BrokerLogs> {
-    const probe = this.brokers.get(broker) ?? this.probe((it) => probeBroker(it, broker.id, { timeoutMs: probeTimeoutMs }))
-    this.brokers.set(broker, probe)
+    const probe = this.brokers.getOrInsertComputed(broker, () =>
+      this.probe((it) => probeBroker(it, broker.id, { timeoutMs: probeTimeoutMs })),
+    )
     return probe
   }
 

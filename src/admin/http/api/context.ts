@@ -52,8 +52,7 @@ export interface RequestContext {
 export function perNode<T extends object>(create: (node: ConsoleNode) => T): (node: ConsoleNode) => T {
   const states = new WeakMap<ConsoleNode, T>()
   return (node) => {
-    const state = states.get(node) ?? create(node)
-    states.set(node, state)
+    const state = states.getOrInsertComputed(node, () => create(node))
     return state
   }
 }

@@ -1,6 +1,5 @@
 // Links and mirror topics, with their lag.
 import * as v from 'valibot'
-import { grouped } from '../../../base/grouped.ts'
 import { isNotice } from '../../../metadata/mirrors.ts'
 import { problemKinds } from '../../health/problem.ts'
 import { type MirrorHealth, mirrorWarnings } from '../../health/mirror-findings.ts'
@@ -65,7 +64,7 @@ export const mirrorsRoute = route({
     const visible = visibleMirrors(await describeMirrors(context.admin), context.caller)
     const command = (verb: string, name: string, ...flags: string[]): string =>
       commandLine(context, ['mirror', verb, ...flags, ...withOperand(name)])
-    const problems = grouped(
+    const problems = Map.groupBy(
       visible.links.flatMap((it) => it.problems).sort((a, b) => Number(isNotice(a.problem)) - Number(isNotice(b.problem))),
       (it) => it.topic,
     )

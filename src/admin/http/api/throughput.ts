@@ -2,7 +2,6 @@
 import * as v from 'valibot'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { type LogSample, sampleLogs, writeRates } from '../../write-rates.ts'
-import { grouped } from '../../../base/grouped.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import type { TrafficTotals } from '../../../broker/context/traffic.ts'
 import { pause, perNode, type RequestContext } from './context.ts'
@@ -69,7 +68,7 @@ export async function publishThroughput(context: RequestContext, publish: (event
 async function takeSample({ node, broker, caller, admin }: RequestContext, timeoutMs: Millis): Promise<Sample | null> {
   if (!caller.mayDescribeCluster()) return null
   const { image } = broker.metadata
-  const byLeader = grouped(visiblePartitions(image, caller), (it) => it.leader)
+  const byLeader = Map.groupBy(visiblePartitions(image, caller), (it) => it.leader)
   const ids = [...image.brokers.all()].flatMap((it) => (it.fenced ? [] : [it.id])).sort((a, b) => a - b)
   const sampleOf = async (id: NodeId) => [id, await sampleLogs(admin, id, byLeader.get(id) ?? [], timeoutMs)] as const
   const local = { at: node.ports.clock.mono(), traffic: broker.traffic().broker }

@@ -1,5 +1,4 @@
 import * as v from 'valibot'
-import { grouped } from '../../../base/grouped.ts'
 import { hasAuthorizer } from '../../../config/authorizer-configs.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { iterationsMin } from '../../../network/security/sasl/scram-keys.ts'
@@ -54,7 +53,7 @@ export const userRoutes = [
     summary: 'List the SCRAM users.',
     response: userList,
     async handle({ admin, broker }) {
-      const byUser = grouped(await listUsers(admin), (it) => it.user)
+      const byUser = Map.groupBy(await listUsers(admin), (it) => it.user)
       const mechanisms = [...broker.security.sasl.listeners.values()].flatMap((it) => it.mechanisms)
       return {
         users: Array.from(byUser, ([name, own]) => ({ name, mechanisms: own.map((it) => it.mechanism) })),

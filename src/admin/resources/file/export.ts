@@ -1,6 +1,5 @@
 // A cluster's resources in the shape of a resource file. A resource that the file cannot hold completely is omitted with a warning,
 // because `apply` would remove the rest of it.
-import { grouped } from '../../../base/grouped.ts'
 import { deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import { parseRateLimit, rateLimitKey } from '../../../config/queue-rate-limit.ts'
@@ -69,7 +68,7 @@ export async function exportResources(
   if (acls !== null || warnings.length > 0) warnings.push('The file has only the topics and queues that this login may describe.')
   if (credentials.length > 0) warnings.push('The file has no passwords. To create a user elsewhere, add "password: { env: VARIABLE }".')
 
-  const byPrincipal = grouped(acls ?? [], (it) => it.principal)
+  const byPrincipal = Map.groupBy(acls ?? [], (it) => it.principal)
   const principals = [...new Set([...credentials.map((it) => `User:${it.user}`), ...byPrincipal.keys()])]
   const nodes = principals.length === 0 ? [] : await nodePrincipals(client)
   const isUser = (principal: string): boolean => principal.startsWith('User:') && !nodes.includes(principal)
@@ -137,7 +136,7 @@ async function withoutOwned(
 
 function topicEntries(state: ResourceState, omit: (what: string, names: readonly string[]) => void) {
   const reserved = new Set([...state.groups.keys()].flatMap(reservedTopicsOf))
-  const byOmission = grouped(
+  const byOmission = Map.groupBy(
     [...state.topics.values()].filter((it) => it.owner === null || it.owner === 'mirror'),
     ({ name, owner, kind }) => {
       if (owner === 'mirror') return 'the topics of a mirror or a restore'
@@ -204,14 +203,14 @@ function queueFields(topic: TopicState, group: ConfigLayer, { topics }: Resource
 
 /** One entry for all resources with the same rights. */
 function aclEntries(acls: readonly AclBinding[]): Fields[] {
-  const byResource = grouped(acls, (it) => keyOf({ ...it, operation: 'ALL' }))
+  const byResource = Map.groupBy(acls, (it) => keyOf({ ...it, operation: 'ALL' }))
   const rightsOf = (acl: AclBinding): Fields => ({
     operations: byResource.get(keyOf({ ...acl, operation: 'ALL' }))?.map((it) => it.operation.toLowerCase().replaceAll('_', '-')),
     prefixed: acl.patternType === 'PREFIXED' || undefined,
     deny: acl.permission === 'DENY' || undefined,
     hosts: acl.host === '*' ? [] : [acl.host],
   })
-  return Array.from(grouped(acls, (it) => JSON.stringify(rightsOf(it))).values(), (same) => {
+  return Array.from(Map.groupBy(acls, (it) => JSON.stringify(rightsOf(it))).values(), (same) => {
     const namesOf = (type: string) => [...new Set(same.filter((it) => it.resourceType === type).map((it) => it.resourceName))]
     const lists = Object.fromEntries(Object.entries(aclLists).map(([type, key]) => [key, namesOf(type)]))
     return withoutEmpty({ ...lists, cluster: namesOf('CLUSTER').length > 0 || undefined, ...(same[0] && rightsOf(same[0])) })

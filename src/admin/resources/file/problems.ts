@@ -1,5 +1,4 @@
 // Collects the problems of resource files, so that one error lists them all.
-import { grouped } from '../../../base/grouped.ts'
 import { printable } from '../../../base/log-text.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 
@@ -58,7 +57,7 @@ export class Problems {
   }
 
   private error(): AdminError {
-    const byFile = [...grouped(this.found, (it) => it.file).values()]
+    const byFile = [...Map.groupBy(this.found, (it) => it.file).values()]
     const lines = [...new Set(byFile.flatMap((own) => own.toSorted((a, b) => a.line - b.line)).map((it) => it.text))]
     const omitted = lines.splice(problemsShownMax).length
     return new AdminError('INVALID_ARGUMENT', [...lines, ...(omitted > 0 ? [`And ${omitted} more.`] : [])].join('\n'))

@@ -1,5 +1,4 @@
 // Joins the declarations of several documents. Their conflicts were refused before.
-import { grouped } from '../../../base/grouped.ts'
 import { keyOf } from '../../acls.ts'
 import type { DeclaredUser, Resources } from '../declared.ts'
 
@@ -24,7 +23,7 @@ export function unite(parts: readonly Resources[]): Resources {
 function unitePrincipals(declared: readonly DeclaredUser[] | undefined): DeclaredUser[] | undefined {
   if (declared === undefined) return undefined
   return Array.from(
-    grouped(declared, (it) => it.name),
+    Map.groupBy(declared, (it) => it.name),
     ([name, same]) => {
       if (same.length === 1) return { name, ...same[0] }
       const withAcls = same.filter((it) => it.acls !== undefined)

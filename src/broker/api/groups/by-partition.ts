@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import type { GroupCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 interface Described {
@@ -20,5 +19,5 @@ export async function byPartition<Result extends Described>(
 }
 
 function partitioned(coordinator: GroupCoordinatorPort, groupIds: readonly string[]): readonly (readonly string[])[] {
-  return [...grouped(new Set(groupIds), (it) => coordinator.partitionFor(it)).values()]
+  return [...Map.groupBy(new Set(groupIds), (it) => coordinator.partitionFor(it)).values()]
 }

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { DiskError } from '../../../base/ports.ts'
 import { type Epoch, NO_EPOCH, type Offset } from '../../../base/units.ts'
 import { batchChecksumAt } from '../../../log/batch-checksum.ts'
@@ -38,7 +37,7 @@ export function offsetForLeaderEpochHandler(broker: HandlerContext): Handler<'of
 
 async function measureBacklogs({ backlogs }: HandlerContext, request: RequestOf<'offsetForLeaderEpoch'>) {
   const measured = [...((await backlogs?.measure(backlogsIn(request))) ?? [])]
-  const topics = [...grouped(measured, ([it]) => it.topic)].map(([topic, own]) => ({
+  const topics = [...Map.groupBy(measured, ([it]) => it.topic)].map(([topic, own]) => ({
     topic,
     partitions: own.map(([{ partition }, backlog]) => ({ partition, errorCode: ErrorCode.NONE, ...backlogField.write(backlog) })),
   }))

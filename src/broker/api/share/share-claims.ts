@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { Message } from '../../../protocol/schema.ts'
@@ -18,7 +17,7 @@ export function applyClaims(
   const claims = sent.map((it, at) => ({ ...it, runsAlone: at === suspects?.runningClaim }))
   for (const it of formerMemberIds.slice(-formerMembersMax)) if (it !== memberId) deps.shares.supersede(groupId, it)
   const results = new Map<object, number>()
-  for (const [key, own] of grouped(claims, partitionKeyOf)) {
+  for (const [key, own] of Map.groupBy(claims, partitionKeyOf)) {
     const entry = session.partitions.get(key)
     const hosted = entry && readablePartition(deps, context, entry)
     if (entry === undefined || typeof hosted !== 'object') continue

@@ -1,6 +1,5 @@
 // The steps that ShareFetch and ShareAcknowledge have in common.
 import type { Clock } from '../../../base/ports.ts'
-import { grouped } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -87,9 +86,9 @@ export function acknowledgeAll(
 ): Promise<readonly PartitionOutcome[]> {
   const { topics, isRenewAck } = request
   const lastErrors = jobErrorsField.read(request)?.errors ?? []
-  const errors = grouped(lastErrors, partitionKeyOf)
-  const failures = grouped(attemptErrorsField.read(request)?.errors.concat(lastErrors) ?? lastErrors, partitionKeyOf)
-  const delays = grouped(notBeforeField.read(request)?.jobs ?? [], partitionKeyOf)
+  const errors = Map.groupBy(lastErrors, partitionKeyOf)
+  const failures = Map.groupBy(attemptErrorsField.read(request)?.errors.concat(lastErrors) ?? lastErrors, partitionKeyOf)
+  const delays = Map.groupBy(notBeforeField.read(request)?.jobs ?? [], partitionKeyOf)
   const entries = topics.flatMap(({ topicId, partitions }) =>
     partitions.map((it) => ({ topicId, partition: it.partitionIndex, batches: it.acknowledgementBatches })),
   )
@@ -107,7 +106,7 @@ export function acknowledgeAll(
     })
   }
   // A partition has one outcome, so the batches of repeated entries succeed or fail together.
-  const outcomes = [...grouped(entries, partitionKeyOf).values()].flatMap((same) =>
+  const outcomes = [...Map.groupBy(entries, partitionKeyOf).values()].flatMap((same) =>
     same.slice(0, 1).map(async ({ topicId, partition }): Promise<PartitionOutcome> => {
       const batches = same.flatMap((it) => it.batches)
       const { errorCode, errorMessage } = await acknowledge({ topicId, partition }, batches)
@@ -129,5 +128,5 @@ export function leaderHintOf(hints: LeaderHints, id: TopicPartitionId, errorCode
 
 /** The `responses` field of both APIs. */
 export function byTopic<Result extends TopicPartitionId, Entry>(results: Iterable<Result>, entryOf: (result: Result) => Entry) {
-  return [...grouped(results, (it) => it.topicId)].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic.map(entryOf) }))
+  return [...Map.groupBy(results, (it) => it.topicId)].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic.map(entryOf) }))
 }

@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { cordonedLogDirsOf } from '../../../config/cordoned-log-dirs.ts'
 import { mergeLayers } from '../../../config/layers.ts'
@@ -74,8 +73,8 @@ function resultOf(directory: ServedDirectory, wanted: Wanted, isCordoned: boolea
   const byTopic = new Map<string, PartitionEntry[]>()
   for (const partition of directory.partitions)
     if (wanted(partition))
-      addTo(byTopic, partition.topic, sizeOf(partition, hasTaggedFields ? directory.remoteStatus?.(partition) : undefined))
-  for (const future of directory.futures()) if (wanted(future)) addTo(byTopic, future.topic, futureOf(future))
+      byTopic.getOrInsert(partition.topic, []).push(sizeOf(partition, hasTaggedFields ? directory.remoteStatus?.(partition) : undefined))
+  for (const future of directory.futures()) if (wanted(future)) byTopic.getOrInsert(future.topic, []).push(futureOf(future))
   const space = directory.space()
   return {
     errorCode: ErrorCode.NONE,

@@ -1,6 +1,5 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { ContainedErrors } from '../../../base/containment.ts'
-import { grouped } from '../../../base/grouped.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
@@ -183,7 +182,7 @@ export class KafkajsRejoin {
       if (partitions.length === 0) return
       const members = await this.deps.findMembers({ ...move, partitions })
       if (members !== null) {
-        move.members = new Map(grouped(members, clientKeyOf))
+        move.members = new Map(Map.groupBy(members, clientKeyOf))
         return
       }
       await sleep(this.deps.clock, backoffMs(lookupBackoff, retries))

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import { type Millis, NO_NODE } from '../../../base/units.ts'
@@ -19,7 +18,7 @@ export function siteMembers(view: WorkaroundContext['view'], clock: Clock, broke
   const lookUp = async (): Promise<readonly GroupMember[]> => {
     for (const deadline = clock.mono() + retryMsMax; ; await sleep(clock, retryDelayMs)) {
       const states = view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? []
-      const byCoordinator = grouped([...states.keys()], (partition) => states[partition]?.leader ?? NO_NODE)
+      const byCoordinator = Map.groupBy([...states.keys()], (partition) => states[partition]?.leader ?? NO_NODE)
       const lookups = [...byCoordinator].map(async ([coordinator, partitions]) =>
         coordinator === NO_NODE ? null : await findMembers(brokers, { coordinator, partitions, partitionCount: states.length }),
       )

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -19,7 +18,7 @@ export async function produceToAll(world: ClusterWorld, text: string, name = 't'
   const left = new Set(world.image().topics.byName(name)?.partitions.keys())
   for (let attempt = 0; left.size > 0; attempt++) {
     if (attempt === 500) throw new Error(`${left.size} partitions of ${name} do not acknowledge`)
-    for (const [leader, indexes] of grouped([...left], (it) => world.leaderOf(name, it))) {
+    for (const [leader, indexes] of Map.groupBy([...left], (it) => world.leaderOf(name, it))) {
       if (leader < 0 || world.node(leader).incarnation === null) continue
       const topicData = [{ name, partitionData: indexes.map((index) => ({ index, records: batchOf(text) })) }]
       const { responses } = await ask(world, leader, apis.produce, { acks, timeoutMs: 9_000, topicData }, 12)

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
@@ -41,7 +40,7 @@ export class ControllerReporter {
   private async send(): Promise<Millis> {
     for (const it of this.pending) if (!it.isActive || !it.needsController) this.pending.delete(it)
     if (this.pending.size === 0) return NEVER
-    const byTopic = grouped(this.pending, (it) => it.hosted.topic)
+    const byTopic = Map.groupBy(this.pending, (it) => it.hosted.topic)
     const topics = [...byTopic].flatMap(([name, partitions]) => nextUpdate(name, partitions) ?? [])
     try {
       const response = await this.context.updateTopics({ link: this.link, topics })

@@ -1,6 +1,5 @@
 import { addressOf } from '../../../base/address.ts'
 import type { Borrowed } from '../../../base/borrowed.ts'
-import { grouped } from '../../../base/grouped.ts'
 import { type Epoch, type Millis, NO_UUID, type Offset, partitionName, type TopicPartition, type Uuid } from '../../../base/units.ts'
 import type { AdminClient, Endpoint } from '../../../network/client/admin-client.ts'
 import { check, onlyResult } from '../../../network/client/admin-error.ts'
@@ -67,7 +66,7 @@ export class SourceConnection {
 
   async offsets(partitions: readonly SourcePartition[], which: keyof typeof timestamps): Promise<Results<{ readonly offset: Offset }>> {
     const topics = Array.from(
-      grouped(partitions, (it) => it.topic),
+      Map.groupBy(partitions, (it) => it.topic),
       ([name, all]) => ({
         name,
         partitions: all.map((it) => ({
@@ -90,7 +89,7 @@ export class SourceConnection {
     partitions: readonly (SourcePartition & { readonly leaderEpoch: Epoch })[],
   ): Promise<Results<{ readonly leaderEpoch: Epoch; readonly endOffset: Offset }>> {
     const topics = Array.from(
-      grouped(partitions, (it) => it.topic),
+      Map.groupBy(partitions, (it) => it.topic),
       ([topic, all]) => ({ topic, partitions: all }),
     )
     const response = await this.explained(
@@ -128,7 +127,7 @@ export class SourceConnection {
 }
 
 function indexed<T extends TopicPartition & { readonly errorCode: number }>(results: readonly T[], action: string): Results<T> {
-  const byName = grouped(results, (it) => partitionName(it.topic, it.partition))
+  const byName = Map.groupBy(results, (it) => partitionName(it.topic, it.partition))
   return ({ topic, partition }) => {
     const result = onlyResult(byName.get(partitionName(topic, partition)) ?? [], action)
     check(result.errorCode, action)

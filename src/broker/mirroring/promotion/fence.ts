@@ -1,5 +1,4 @@
 // Sets and lifts the fence that stops writes to the source's topics.
-import { grouped } from '../../../base/grouped.ts'
 import type { Offset } from '../../../base/units.ts'
 import { brokerError, check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -42,7 +41,7 @@ export function fence(round: SourceRound, attempt: Offset): Promise<LinkProblem[
   return alterFences(
     round,
     'fence',
-    grouped(unfenced, (it) => fenceIdOf(round, it)),
+    Map.groupBy(unfenced, (it) => fenceIdOf(round, it)),
     link.redirects ? hold : null,
   )
 }
@@ -62,7 +61,7 @@ export function liftAbandonedFences(round: SourceRound): Promise<LinkProblem[]> 
   return alterFences(
     round,
     'unfence',
-    grouped(abandoned, (it) => currentFenceId(round, it)),
+    Map.groupBy(abandoned, (it) => currentFenceId(round, it)),
   )
 }
 

@@ -1,5 +1,4 @@
 // Decides whether the source's clients can use the destination. Pure.
-import { grouped } from '../../../base/grouped.ts'
 import type { BrokerProfile } from '../../../protocol/messages/redirects.ts'
 
 type Listener = BrokerProfile['listeners'][number]
@@ -20,7 +19,7 @@ export function matchingListener(source: Listener, destination: readonly Listene
 
 /** One entry for each listener of these brokers. */
 export function listenersOf(profiles: readonly BrokerProfile[]): Listener[] {
-  const byName = grouped(
+  const byName = Map.groupBy(
     profiles.flatMap((it) => it.listeners),
     (it) => it.name,
   )
@@ -29,7 +28,7 @@ export function listenersOf(profiles: readonly BrokerProfile[]): Listener[] {
 
 /** Each broker has its own configuration of mechanisms and PLAIN users. */
 function merged(a: Listener, b: Listener): Listener {
-  const byName = grouped([...a.mechanisms, ...b.mechanisms], (it) => it.name)
+  const byName = Map.groupBy([...a.mechanisms, ...b.mechanisms], (it) => it.name)
   const mechanisms = [...byName].map(([name, same]) => ({ name, users: [...new Set(same.flatMap((it) => it.users))] }))
   return { ...a, mechanisms, connectedUsers: [...a.connectedUsers, ...b.connectedUsers] }
 }
@@ -56,7 +55,7 @@ function compareLogins(source: Listener, destination: Listener): Mismatch[] {
     }))
   const accepted = new Set(shared.flatMap(({ name, users }) => users.filter((it) => offered.get(name)?.has(it))))
   const missing = [...new Set(source.mechanisms.flatMap((it) => it.users))].filter((it) => !accepted.has(it))
-  for (const [isConnected, users] of grouped(missing, (it) => source.connectedUsers.includes(it))) {
+  for (const [isConnected, users] of Map.groupBy(missing, (it) => source.connectedUsers.includes(it))) {
     const detail = `Listener ${destination.name} lacks these ${isConnected ? 'connected ' : ''}users of the source: ${namesOf(users)}. Create them, or their clients cannot follow.`
     mismatches.push({ severity: isConnected ? 'blocker' : 'note', detail })
   }

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
@@ -144,7 +143,7 @@ async function readAborted(
 }
 
 function byTopic<P extends TopicPartition>(all: readonly P[]) {
-  return [...grouped(all, (it) => it.topic)].map(([topic, partitions]) => ({ topic, partitions }))
+  return [...Map.groupBy(all, (it) => it.topic)].map(([topic, partitions]) => ({ topic, partitions }))
 }
 
 function nameOf({ topic, partition }: TopicPartition): string {

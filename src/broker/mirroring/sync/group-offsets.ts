@@ -1,5 +1,5 @@
 // Reads and writes the committed offsets of many groups, with few round trips per broker.
-import { chunked, grouped } from '../../../base/grouped.ts'
+import { chunked } from '../../../base/grouped.ts'
 import { NO_OFFSET, type NodeId, partitionName } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../../network/client/admin-error.ts'
@@ -109,7 +109,7 @@ export async function readGroupOffsets(
   const readBroker = async (broker: NodeId): Promise<void> => {
     try {
       const listed = (await listGroups(client, broker)).filter((it) => selects(it.groupId))
-      for (const [type, groups] of grouped(listed, (it) => it.groupType.toLowerCase())) {
+      for (const [type, groups] of Map.groupBy(listed, (it) => it.groupType.toLowerCase())) {
         if (type === 'share' && !includesShareGroups) continue
         for (const chunk of chunked(groups, groupsInFlightMax)) await readGroups(broker, type, chunk)
       }
@@ -129,7 +129,7 @@ export async function commitGroupOffsets(
   offsets: readonly GroupOffset[],
 ): Promise<Map<string, number>> {
   const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
-  const byKind = grouped(offsets, (it) => it.isShare === true)
+  const byKind = Map.groupBy(offsets, (it) => it.isShare === true)
   const committed = commitCopiedOffsets(local, versions, byKind.get(false) ?? [], oneAttempt)
   const altered = commitCopiedShareOffsets(local, versions, byKind.get(true) ?? [], oneAttempt)
   // Neither may still be writing when the next copy starts.

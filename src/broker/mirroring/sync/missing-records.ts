@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { earliestTimestamp, type ListedOffset, listOffsets } from '../../../network/client/offsets.ts'
@@ -32,7 +31,7 @@ export async function findMissingRecords({ context, link, client, source, topics
     rangesFrom(ranges, await offsetsAt(client, ranges, timestamp))
   const starts = await locally(offsetsAt(context.local, partitions, earliestTimestamp))
   const deleted = starts.flatMap(({ topic, partition, offset }) => (offset ? [{ topic, partition, from: 0, to: offset }] : []))
-  for (const [topic, ranges] of grouped(await heldBySource(deleted, earliestTimestamp), (it) => it.topic)) {
+  for (const [topic, ranges] of Map.groupBy(await heldBySource(deleted, earliestTimestamp), (it) => it.topic)) {
     const configs = context.view.image.configs.ofTopic(topic)
     const limit = (key: string) => (configs.get('cleanup.policy')?.includes('delete') === true ? Number(configs.get(key) ?? -1) : -1)
     // No request tells which of the source's records exceed a size limit.

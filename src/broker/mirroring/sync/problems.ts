@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { type Problem, SourceError } from '../source-error.ts'
 
@@ -19,7 +18,7 @@ export function keyOf({ topic, group = '', problem }: LinkProblem): string {
 export function listProblems(problems: readonly LinkProblem[]): Required<LinkProblem>[] {
   const distinct = new Map(problems.map((it) => [keyOf(it), { group: '', ...it }]))
   const sorted = [...distinct.values()].sort((a, b) => Number(a.topic + a.group !== '') - Number(b.topic + b.group !== ''))
-  return [...grouped(sorted, (it) => it.problem)].flatMap(([problem, same]) => {
+  return [...Map.groupBy(sorted, (it) => it.problem)].flatMap(([problem, same]) => {
     if (same.length <= problemsPerKindMax) return same
     const detail = `${same.length - problemsPerKindMax} more topics or groups have this problem.`
     return [...same.slice(0, problemsPerKindMax), { topic: '', group: '', problem, detail }]

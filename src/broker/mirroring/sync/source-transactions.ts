@@ -1,5 +1,4 @@
 // Reads and aborts the source's transactions, and copies its transactional ids (decision 0086).
-import { grouped } from '../../../base/grouped.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { type AdminClient, isTransient } from '../../../network/client/admin-client.ts'
 import { check, hasCode } from '../../../network/client/admin-error.ts'
@@ -80,7 +79,7 @@ async function storeOwners({ local, view }: MirrorContext, owners: readonly List
     await local.toAny(apis.findCoordinator, { keyType: transactionKeyType, coordinatorKeys: [first.transactionalId] }, oneAttempt)
   }
   const partitions = view.image.topics.byName(TRANSACTIONS_TOPIC)?.partitions ?? []
-  const byCoordinator = grouped(owners, (it) => partitions[partitionOfKey(it.transactionalId, partitions.length)]?.leader ?? NO_NODE)
+  const byCoordinator = Map.groupBy(owners, (it) => partitions[partitionOfKey(it.transactionalId, partitions.length)]?.leader ?? NO_NODE)
   for (const [broker, all] of byCoordinator) {
     if (broker === NO_NODE) throw waiting()
     for (let at = 0; at < all.length; at += copiesPerRequest)

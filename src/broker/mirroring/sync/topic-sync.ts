@@ -1,5 +1,4 @@
 // Creates mirror topics, copies partition counts and settings, and fails the mirrors whose source topic is gone.
-import { grouped } from '../../../base/grouped.ts'
 import { deadLetterKeys } from '../../../config/dead-letter-configs.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { matchesReservedTopic, mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
@@ -107,7 +106,7 @@ async function failOrphans({ context, link, client, source, topics }: SourceRoun
   const request = { topics: orphans.map(({ name }) => ({ name })), allowAutoTopicCreation: false }
   const responses = await Promise.all(source.brokers.map((id) => client.toBroker(id, apis.metadata, request, oneAttempt)))
   for (const response of responses) checkClusterId(link, response)
-  const views = grouped(
+  const views = Map.groupBy(
     responses.flatMap((it) => it.topics),
     (it) => it.name,
   )

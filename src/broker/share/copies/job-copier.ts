@@ -1,6 +1,5 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { FatalError } from '../../../base/containment.ts'
-import { addTo } from '../../../base/grouped.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { sleep, TimeSlices } from '../../../base/time-slices.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
@@ -160,7 +159,7 @@ export class JobCopier {
       }
       freeBytes -= BatchBuilder.recordBytesBound(copy)
       if (freeBytes < 0 && batches.size > 0) break
-      addTo(batches, timers.targetOf(this.queue, copy.partition)?.partition ?? copy.partition, copy)
+      batches.getOrInsert(timers.targetOf(this.queue, copy.partition)?.partition ?? copy.partition, []).push(copy)
     }
     this.report(uncopyable, 'uncopyable')
     return problem

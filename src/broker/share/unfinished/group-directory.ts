@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import { type Millis, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { PeerError } from '../../../network/client/peer.ts'
@@ -46,7 +45,8 @@ export async function findShareGroups(deps: GroupDirectoryDeps): Promise<ShareGr
   const leaders = [...new Set(partitions.map((it) => it?.leader ?? NO_NODE))].filter((it) => it !== NO_NODE)
   const listings = await Promise.all(leaders.map((it) => listingOf(deps, it)))
   const groupIds = new Map<Uuid, string[]>()
-  for (const { groupId, topicIds } of listings.flatMap((it) => it.groups)) for (const id of topicIds) addTo(groupIds, id, groupId)
+  for (const { groupId, topicIds } of listings.flatMap((it) => it.groups))
+    for (const id of topicIds) groupIds.getOrInsert(id, []).push(groupId)
   const covered = new Set(listings.flatMap((it) => it.coordinatedPartitions))
   return { groupIds, isComplete: partitions.length > 0 && partitions.every((_, index) => covered.has(index)) }
 }

@@ -1,4 +1,4 @@
-import { chunked, grouped } from '../../../base/grouped.ts'
+import { chunked } from '../../../base/grouped.ts'
 import { shareFamilies } from '../../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../../base/metrics/writer.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
@@ -68,7 +68,7 @@ export class QueueMonitor {
   }
 
   async findings(): Promise<readonly ClientFinding[]> {
-    const bySubject = grouped(await this.stalled(), (it) => `${it.reason} ${it.producerId ?? -1} ${it.groupId}`)
+    const bySubject = Map.groupBy(await this.stalled(), (it) => `${it.reason} ${it.producerId ?? -1} ${it.groupId}`)
     return [...bySubject].slice(0, findingsMax).map(([subject, own]) => ({
       kind: 'share-partition-stalled',
       subject,

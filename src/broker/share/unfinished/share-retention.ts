@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { limiterPerKind } from '../../../base/log-rate-limiter.ts'
 import { quoted } from '../../../base/log-text.ts'
 import { shareFamilies } from '../../../base/metrics/families/share-groups.ts'
@@ -111,7 +110,7 @@ export class ShareRetention {
   async findings(): Promise<readonly ClientFinding[]> {
     const { clock } = this.context.ports
     if (clock.mono() >= this.reusableUntil) await waitAtMost(clock, healthWaitMsMax, this.run())
-    const byGroup = <T extends GroupPartition>(all: readonly T[]) => [...grouped(all, (it) => it.groupId)].slice(0, findingGroupsMax)
+    const byGroup = <T extends GroupPartition>(all: readonly T[]) => [...Map.groupBy(all, (it) => it.groupId)].slice(0, findingGroupsMax)
     const names = (own: readonly GroupPartition[]): string[] => own.slice(0, findingPartitionsMax).map((it) => it.hosted.name)
     return [
       ...byGroup(this.atRisk).map(([subject, own]) => ({ kind: 'share-records-expiring' as const, subject, partitions: names(own) })),

@@ -1,4 +1,4 @@
-import { chunked, grouped } from '../../../base/grouped.ts'
+import { chunked } from '../../../base/grouped.ts'
 import { limiterPerKind } from '../../../base/log-rate-limiter.ts'
 import { quoted } from '../../../base/log-text.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../../base/units.ts'
@@ -71,7 +71,7 @@ export class TimerProgress {
 
   /** Leaves out the partitions of other topics, and those whose position is unreadable. An empty partition needs no request. */
   async positionsOf(partitions: readonly HostedPartition[]): Promise<TimerPosition[]> {
-    const byQueue = grouped(partitions, (it) => queueOfTimerTopic(this.context.view.image, it.topic))
+    const byQueue = Map.groupBy(partitions, (it) => queueOfTimerTopic(this.context.view.image, it.topic))
     const positions: TimerPosition[] = []
     for (const some of chunked([...byQueue], concurrentQueuesMax)) {
       const results = await Promise.all(some.flatMap(([queue, own]) => (queue === null ? [] : [this.positionsInQueue(queue, own)])))

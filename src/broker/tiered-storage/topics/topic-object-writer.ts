@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
 import { type Millis, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
@@ -100,7 +99,7 @@ export class TopicObjectWriter {
         offsetsTopicId: offsetsTopic()?.id ?? '',
         uncleanEpochs: offsetsTopic()?.partitions.map((it) => it?.uncleanEpoch ?? -1) ?? [],
       },
-      byTopic: grouped(offsets, (it) => it.topic),
+      byTopic: Map.groupBy(offsets, (it) => it.topic),
       problem: error?.message ?? (isStable ? null : 'a group coordinator is not available'),
     }
   }

@@ -37,8 +37,7 @@ export interface RecoverFlags extends DeploymentFlags, SurveyFlags, CaFlags {
 export async function recover(context: Context, flags: RecoverFlags, connect: Connect, access = clusterAccess(context)): Promise<void> {
   const sessions = new Map<string, Promise<Host>>()
   const connectOnce: Connect = (name) => {
-    const session = sessions.get(name) ?? connect(name)
-    sessions.set(name, session)
+    const session = sessions.getOrInsertComputed(name, () => connect(name))
     return session
   }
   const prepare = async (): Promise<Recovery> => {

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs'
 import { partitionList } from '../../../admin/health/evaluate.ts'
 import { nameOf } from '../../../admin/topics.ts'
 import { parseAddresses } from '../../../base/address.ts'
-import { grouped } from '../../../base/grouped.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import { checkSubjects } from '../../cluster/confirm-loss.ts'
 import { CommandError, type Context, interruptedError } from '../../cluster/context.ts'
@@ -35,8 +34,7 @@ export async function uninstall(
   const visit: Visit = async (names) => {
     const problems: string[] = []
     const nodes = [...new Set(names.map(parseHost))].map(async (name) => {
-      const session = sessions.get(name) ?? connect(name)
-      sessions.set(name, session)
+      const session = sessions.getOrInsertComputed(name, () => connect(name))
       try {
         const state = await (await session).inspect()
         // An interrupted run may have deleted the settings.
@@ -167,7 +165,7 @@ function lastCopyRefusals(targets: readonly Target[], offline: readonly string[]
 }
 
 function summaryOf({ host, state, config, identity, data: { logs, ...data } }: Target) {
-  const topics = [...grouped(logs, (it) => it.topic)].map(([name, all]) => ({
+  const topics = [...Map.groupBy(logs, (it) => it.topic)].map(([name, all]) => ({
     name,
     logs: all.length,
     bytes: all.reduce((sum, it) => sum + it.bytes, 0),

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import { byTopicAndPartition, type Millis, type TopicPartition } from '../../../base/units.ts'
 import { parseAssignment, parseSubscription, writeAssignment, writeSubscription } from '../../../protocol/consumer-protocol.ts'
 import { AdminError, check, hasCode, onlyResult } from '../../../network/client/admin-error.ts'
@@ -136,7 +135,7 @@ async function keepAssignment(deps: JoinDeps, groupId: string) {
   // This also starts to watch the other members' topics.
   await deps.countPartitions(topics)
   const assigned = members.flatMap((it) => flattened(parseAssignment(it.memberAssignment)?.assignedPartitions))
-  const byTopic = grouped(assigned, (it) => it.topic)
+  const byTopic = Map.groupBy(assigned, (it) => it.topic)
   return { assignments: [], partitionCounts: new Map(topics.map((it) => [it, byTopic.get(it)?.length ?? 0])) }
 }
 
@@ -148,9 +147,9 @@ async function assignToMembers(deps: JoinDeps, groupId: string, { members, proto
     return { memberId, groupInstanceId, topics: subscription?.topics ?? [], owned: flattened(subscription?.ownedPartitions) }
   })
   const partitionCounts = await deps.countPartitions([...new Set(subscribers.flatMap((it) => it.topics))])
-  const byMember = grouped(assignPartitions(protocolName ?? '', subscribers, partitionCounts), (it) => it.memberId)
+  const byMember = Map.groupBy(assignPartitions(protocolName ?? '', subscribers, partitionCounts), (it) => it.memberId)
   const assignments = members.map(({ memberId }) => {
-    const byTopic = grouped(byMember.get(memberId) ?? [], (it) => it.topic)
+    const byTopic = Map.groupBy(byMember.get(memberId) ?? [], (it) => it.topic)
     const assignedPartitions = [...byTopic].map(([topic, own]) => ({ topic, partitions: own.map((it) => it.partition) }))
     return { memberId, assignment: writeAssignment(embeddedVersion, { assignedPartitions, userData }) }
   })

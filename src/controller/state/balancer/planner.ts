@@ -8,7 +8,6 @@
 // 5. Brokers are the preferred leader of equally many partitions, with as few changes as possible. This copies nothing.
 //
 // A fenced or cordoned broker gets no replica, and keeps its own unless it is excluded. A partition without a leader cannot be copied.
-import { grouped } from '../../../base/grouped.ts'
 import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } from '../../../base/units.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { balance, type Item } from './balancer.ts'
@@ -159,7 +158,7 @@ function requireRacks(targets: readonly PlannedBroker[]): void {
 /** Spreads each topic's partitions over the whole list, so that any stretch of it samples all topics. */
 function interleaved(partitions: readonly PlannedPartition[]): readonly PlannedPartition[] {
   const goldenRatio = 0.618033988749895
-  return [...grouped(partitions.toSorted(byTopicAndPartition), (it) => it.topic).values()]
+  return [...Map.groupBy(partitions.toSorted(byTopicAndPartition), (it) => it.topic).values()]
     .flatMap((list, topicIndex) => list.map((it, index) => ({ it, at: (index + ((topicIndex * goldenRatio) % 1)) / list.length })))
     .sort((a, b) => a.at - b.at)
     .map(({ it }) => it)

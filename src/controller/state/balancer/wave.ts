@@ -72,8 +72,7 @@ export class Wave {
 
   private loadsOf({ source, targets }: Transfer): Load[] {
     return [`from ${source}`, ...targets.map((id) => `to ${id}`)].map((key) => {
-      const load = this.loads.get(key) ?? { moves: 0, bytes: 0, isClosed: false }
-      this.loads.set(key, load)
+      const load = this.loads.getOrInsertComputed(key, () => ({ moves: 0, bytes: 0, isClosed: false }))
       return load
     })
   }

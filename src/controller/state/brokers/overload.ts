@@ -38,8 +38,7 @@ export class Overload {
   }
 
   onHeartbeat(now: Millis, id: NodeId, delayMs: Millis): void {
-    const broker = this.brokers.get(id) ?? { heardAt: now, delays: new AdaptiveTimeout(this.maxMs) }
-    this.brokers.set(id, broker)
+    const broker = this.brokers.getOrInsertComputed(id, () => ({ heardAt: now, delays: new AdaptiveTimeout(this.maxMs) }))
     broker.heardAt = now
     if (delayMs >= delayMsMin && delayMs < outageMs) {
       broker.delays.onDeadlineMissed(now)

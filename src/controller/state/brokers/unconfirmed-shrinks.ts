@@ -17,10 +17,8 @@ export class UnconfirmedShrinks {
 
   /** `leader` leads after the change of `before`. */
   add(before: PartitionImage, leader: NodeId, inSync: readonly NodeId[]): void {
-    let topics = this.byLeader.get(leader)
-    if (topics === undefined) this.byLeader.set(leader, (topics = new Map<Uuid, Map<number, Shrink>>()))
-    let partitions = topics.get(before.topicId)
-    if (partitions === undefined) topics.set(before.topicId, (partitions = new Map<number, Shrink>()))
+    const topics = this.byLeader.getOrInsertComputed(leader, () => new Map<Uuid, Map<number, Shrink>>())
+    const partitions = topics.getOrInsertComputed(before.topicId, () => new Map<number, Shrink>())
     partitions.set(before.partition, { partitionEpoch: before.partitionEpoch + 1, inSync })
   }
 

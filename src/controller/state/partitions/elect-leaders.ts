@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import { type Millis, NO_NODE } from '../../../base/units.ts'
 import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import { hasPreferredLeader } from '../../../metadata/partition-image.ts'
@@ -37,7 +36,7 @@ function electAll(state: ControllerState, kind: Kind, out: RecordBatch): Results
   const byTopic = new Map<string, number[]>()
   for (const { topicId, partition } of candidates.all()) {
     const topic = state.image.topics.byId(topicId)
-    if (topic !== undefined) addTo(byTopic, topic.name, partition)
+    if (topic !== undefined) byTopic.getOrInsert(topic.name, []).push(partition)
   }
   return electNamed(
     state,

@@ -31,8 +31,7 @@ class PartitionSet {
   }
 
   private add({ topicId, partition }: PartitionKey): void {
-    let partitions = this.byTopic.get(topicId)
-    if (partitions === undefined) this.byTopic.set(topicId, (partitions = new Set()))
+    const partitions = this.byTopic.getOrInsertComputed(topicId, () => new Set())
     if (partitions.has(partition)) return
     partitions.add(partition)
     this.count += 1
@@ -63,8 +62,7 @@ class ReplicaSets {
     }
     for (const broker of after) {
       if (before.includes(broker)) continue
-      let partitions = this.byBroker.get(broker)
-      if (partitions === undefined) this.byBroker.set(broker, (partitions = new PartitionSet()))
+      const partitions = this.byBroker.getOrInsertComputed(broker, () => new PartitionSet())
       partitions.put(key, true)
     }
   }

@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { isInIsrOrElr, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
@@ -155,7 +154,7 @@ function movingByTopic(state: ControllerState): readonly { readonly name: string
   for (const { topicId, partition } of state.index.reassigning.all()) {
     const name = state.image.topics.byId(topicId)?.name
     if (name === undefined) continue
-    addTo(byTopic, name, partition)
+    byTopic.getOrInsert(name, []).push(partition)
   }
   return [...byTopic].map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
 }

@@ -1,5 +1,4 @@
 // Changes the topics and partitions of outdated metadata to fit the logs that the brokers hold (decision 0106).
-import { grouped } from '../../../base/grouped.ts'
 import { sameList } from '../../../base/lists.ts'
 import { type Epoch, NO_EPOCH, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
@@ -49,7 +48,7 @@ const storedEpochMax = 2 ** 30
 export function adoptLogs(state: ControllerState, stored: StoredCluster, out: RecordBatch): readonly ChangedTopic[] {
   const { topics } = state.image
   const byId = new Map(stored.topics.map((it) => [it.topicId, it]))
-  const unknown = grouped(
+  const unknown = Map.groupBy(
     stored.topics.filter((it) => topics.byId(it.topicId) === undefined).sort((a, b) => b.sizeBytes - a.sizeBytes),
     (it) => it.name,
   )

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
@@ -64,7 +63,7 @@ export class Cancellations {
   private trackProgress(now: Millis, { state, reports }: RoundInput, copies: readonly Copy[]): void {
     const before = this.progress
     this.progress = new Map()
-    for (const [target, own] of grouped(copies, (it) => it.target)) {
+    for (const [target, own] of Map.groupBy(copies, (it) => it.target)) {
       if (!state.image.brokers.isActive(target)) continue
       const sizes = own.map(({ partition }) => `${keyOf(partition)}:${reports.replicaOn(target, partition)?.bytes}`).join()
       const known = before.get(target)

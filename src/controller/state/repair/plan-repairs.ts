@@ -1,5 +1,4 @@
 // Replaces the replicas of lost brokers, one replica of a partition at a time.
-import { addTo } from '../../../base/grouped.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { repairKeys } from '../../../config/tables/repair.ts'
 import { isInIsrOrElr, isReassigning, type PartitionImage, targetReplicas } from '../../../metadata/partition-image.ts'
@@ -36,9 +35,9 @@ export function planRepairs(round: Round): RepairNeeds {
   const byReason = new Map<BlockReason, PartitionImage[]>()
   for (const partition of partitions) {
     const reason = missing.isPaused ? 'paused' : maybeRepair(round, partition)
-    if (reason !== null) addTo(byReason, reason, partition)
+    if (reason !== null) byReason.getOrInsert(reason, []).push(partition)
   }
-  for (const it of moves.ongoing.keys()) if (it.leader < 0 && !partitions.includes(it)) addTo(byReason, 'no-leader', it)
+  for (const it of moves.ongoing.keys()) if (it.leader < 0 && !partitions.includes(it)) byReason.getOrInsert('no-leader', []).push(it)
   const blocked = [...byReason].map(([reason, own]) => {
     const causes = brokers.filter((id) => own.some((it) => it.replicas.includes(id)))
     const message = `Cannot repair ${own.length} partition(s) of missing broker(s) ${causes.join(', ')}: ${explanations[reason]}`

@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts'
 import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../../base/units.ts'
 import { repairKeys, repairStateKey } from '../../../config/tables/repair.ts'
@@ -149,9 +148,9 @@ export class ReplicaRepair {
   private logRound({ started, completed, ongoing }: Moves, cancelled: readonly string[], { waiting, blocked }: RepairNeeds): void {
     const { log } = this
     const listed = (ids: readonly NodeId[]): string => [...new Set(ids)].sort((a, b) => a - b).join(', ')
-    for (const [reason, { length }] of grouped(cancelled, (it) => it))
+    for (const [reason, { length }] of Map.groupBy(cancelled, (it) => it))
       log?.write('info', 'replica-moves-ended', `Cancelled ${length} automatic replica move(s), because ${reason}`, { cancelled: length })
-    for (const [kind, own] of grouped(started, (it) => it.kind)) {
+    for (const [kind, own] of Map.groupBy(started, (it) => it.kind)) {
       const route = `from broker(s) ${listed(own.map((it) => it.from))} to ${listed(own.map((it) => it.to))}`
       const fields = { kind, partitions: own.length, waiting }
       log?.write('info', 'replica-moves-started', `Reassigning ${own.length} partition(s) ${route} ${movePurposes[kind]}`, fields)

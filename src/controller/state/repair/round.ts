@@ -60,8 +60,7 @@ export class Round {
   }
 
   loadOf(id: NodeId): Load {
-    let load = this.loads.get(id)
-    if (load === undefined) this.loads.set(id, (load = { partitions: new Set(), byTopic: new Map(), preferredLeaders: 0, bytes: 0 }))
+    const load = this.loads.getOrInsertComputed(id, () => ({ partitions: new Set(), byTopic: new Map(), preferredLeaders: 0, bytes: 0 }))
     return load
   }
 

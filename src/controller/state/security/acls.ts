@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import { aclKey } from '../../../metadata/external-change.ts'
 import {
@@ -79,7 +78,7 @@ export function deleteAcls(
   if (!settings.hasAuthorizer) return deleteAclsFailed(request, securityDisabled)
   const all = [...image.security.accessControlEntries()]
   const byName = new Map<string, typeof all>()
-  for (const entry of all) addTo(byName, entry.resourceName, entry)
+  for (const entry of all) byName.getOrInsert(entry.resourceName, []).push(entry)
   const candidatesOf = ({ resourceNameFilter: name, patternTypeFilter }: AclFilter): typeof all =>
     name === null || patternTypeFilter === MATCH ? all : (byName.get(name) ?? [])
   const comparisons = request.filters.reduce((sum, filter) => sum + candidatesOf(filter).length, 0)

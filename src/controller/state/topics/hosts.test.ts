@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { grouped } from '../../../base/grouped.ts'
 import { Prng } from '../../../base/prng.ts'
 import { formatHosts, hostFeatures, parseHosts } from '../../../metadata/hosts.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -64,7 +63,7 @@ test('in any cluster, replicas are on distinct hosts, spread over the racks, and
         )
       }
     }
-    for (const own of grouped(active, (it) => it.host).values()) {
+    for (const own of Map.groupBy(active, (it) => it.host).values()) {
       assert.ok(spread(own.map(({ id }): number => placement.replicas.filter((it) => it[0] === id).length)) <= 1, `seed ${seed}`)
       assert.ok(spread(own.map(({ id }): number => placement.replicas.filter((it) => it.includes(id)).length)) <= 1, `seed ${seed}`)
     }

@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.ts'
-import { grouped } from '../../../base/grouped.ts'
 import type { Entropy } from '../../../base/ports.ts'
 import type { NodeId } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
@@ -48,7 +47,7 @@ export function placeReplicas(
         'or some brokers have all their log directories cordoned.',
     }
   }
-  const hosts = grouped(brokers, (it) => it.host)
+  const hosts = Map.groupBy(brokers, (it) => it.host)
   if (hosts.size === brokers.length) return { replicas: stripe(brokers, partitions, replicationFactor, entropy) }
   if (replicationFactor > hosts.size) {
     return {

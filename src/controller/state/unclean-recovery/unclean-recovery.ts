@@ -1,5 +1,4 @@
 import { unreachable } from '../../../base/assert.ts'
-import { addTo } from '../../../base/grouped.ts'
 import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../../base/units.ts'
 import { replicaWaitKey, uncleanRecoveryKey } from '../../../config/tables/unclean-recovery.ts'
@@ -320,16 +319,15 @@ export class UncleanRecovery {
 function addRequests(byBroker: Map<NodeId, LogRequest[]>, { key, partition }: Leaderless, comparison: Comparison | null): void {
   // A broker without the log is asked too, because only its response shows that it is back.
   const unreported = partition.replicas.filter((broker) => comparison?.logs.some((it) => it.broker === broker) !== true)
-  for (const broker of unreported) addTo(byBroker, broker, { ...key, state: partition, deleteBelow: 0 })
+  for (const broker of unreported) byBroker.getOrInsert(broker, []).push({ ...key, state: partition, deleteBelow: 0 })
   // A log may delete records before it is certain to win, because another replica has deleted them already.
   if (comparison !== null && mustDelete(comparison))
-    addTo(byBroker, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
+    byBroker.getOrInsert(comparison.best.broker, []).push({ ...key, state: partition, deleteBelow: comparison.startOffset })
 }
 
 function addWaiting(byCause: Map<string, Waiting>, obstacle: Obstacle, key: PartitionKey, until: Millis): void {
   const cause = `${obstacle.kind} ${obstacle.brokers.join()} ${until === NEVER}`
-  let waiting = byCause.get(cause)
-  if (waiting === undefined) byCause.set(cause, (waiting = { obstacle, until, keys: [] }))
+  const waiting = byCause.getOrInsertComputed(cause, () => ({ obstacle, until, keys: [] }))
   waiting.until = Math.max(waiting.until, until)
   waiting.keys.push(key)
 }

@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.ts'
-import { addTo } from '../../../base/grouped.ts'
 import { Heap } from '../../../base/heap.ts'
 import { noOwner, type OwnedTopic, type PartitionOwners, unowned } from './partition-owners.ts'
 
@@ -97,7 +96,7 @@ function heldBy(topic: OwnedTopic, before: Int32Array): Map<number, number[]> {
     for (const [partition, owner] of topic.owners.entries()) {
       assert(owner !== noOwner, 'partition has no owner')
       if ((before[partition] === owner) !== kept) continue
-      addTo(held, owner, partition)
+      held.getOrInsert(owner, []).push(partition)
     }
   }
   return held

@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.ts'
-import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assignment.ts'
 
@@ -92,7 +91,7 @@ export class PartitionOwners {
         if (owner === noOwner) continue
         const of = assignments[owner]
         assert(of !== undefined, 'partition owner is not a member')
-        addTo(of, topic.topicId, partition)
+        of.getOrInsert(topic.topicId, []).push(partition)
       }
     }
     return new Map(this.members.map(({ memberId, member }, index) => [memberId, reuseIfUnchanged(member.assigned, assignments[index])]))

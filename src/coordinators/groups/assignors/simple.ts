@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.ts'
-import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import type { GroupAssignment, MemberAssignment } from './assignment.ts'
 
@@ -96,7 +95,7 @@ function hasFreeQuota({ held, quota }: Holder): boolean {
 
 function assignmentOf(partitions: readonly Partition[]): MemberAssignment {
   const byTopic = new Map<Uuid, number[]>()
-  for (const { topicId, index } of partitions) addTo(byTopic, topicId, index)
+  for (const { topicId, index } of partitions) byTopic.getOrInsert(topicId, []).push(index)
   for (const indexes of byTopic.values()) indexes.sort((a, b) => a - b)
   return byTopic
 }

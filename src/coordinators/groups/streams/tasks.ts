@@ -1,5 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
-
 export const taskRoles = ['active', 'standby', 'warmup'] as const
 export type TaskRole = (typeof taskRoles)[number]
 
@@ -49,7 +47,7 @@ export function bySubtopology(tasks: Tasks, role: TaskRole): [subtopologyId: str
   const grouped = new Map<string, Task[]>()
   for (const task of tasks.values()) {
     if (task.role !== role) continue
-    addTo(grouped, task.subtopologyId, task)
+    grouped.getOrInsert(task.subtopologyId, []).push(task)
   }
   for (const list of grouped.values()) list.sort((a, b) => a.partition - b.partition)
   return [...grouped].sort(([a], [b]) => compareText(a, b))

@@ -33,8 +33,7 @@ function znodesOf(image: ClusterImage): ReadonlyMap<string, string> {
   const configs = new Map<string, Map<string, string>>()
   const others = new Map<string, string>()
   const at = (path: string): Map<string, string> => {
-    let values = configs.get(path)
-    if (values === undefined) configs.set(path, (values = new Map()))
+    const values = configs.getOrInsertComputed(path, () => new Map())
     return values
   }
   for (const { entity, quotas } of image.quotas.all()) {

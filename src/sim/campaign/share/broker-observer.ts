@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../../base/units.ts'
 import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
 import { closingEpoch, openingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
@@ -99,7 +98,7 @@ export class BrokerObserver {
               const { value = 'missing', timestamp = NaN } = records.get(offset) ?? {}
               const lock = worker && { workerLock: { mayEndAt: sentAt + lockDurationMs * (1 - clockError), grantedAt: sentAt } }
               const acquisition = { ...common, ...lock, offset, deliveryCount, value: String(value), timestamp, release: null }
-              addTo(this.acquisitions, keyOf(acquisition), acquisition)
+              this.acquisitions.getOrInsert(keyOf(acquisition), []).push(acquisition)
               if (worker !== null) this.onGranted(acquisition, context.clientId, request)
             }
           }
@@ -114,7 +113,7 @@ export class BrokerObserver {
       if (it.workerLock === undefined || it.consumer !== consumer || it.deliveryCount !== job.deliveryCount) continue
       it.workerLock.grantedAt = this.context.world.clock.mono()
       it.member = this.memberOf(request)
-      addTo(this.held, request.memberId, it)
+      this.held.getOrInsert(request.memberId, []).push(it)
     }
   }
 

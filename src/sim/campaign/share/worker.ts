@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { ClientEvent, Job } from '../../../client/types.ts'
 import { RejectJob } from '../../../client/worker/reject-job.ts'
@@ -94,7 +93,7 @@ export class Worker implements Program {
     if (job.signal.aborted) journal.count('aborted handlers')
     else {
       delivery.outcome = { type, sentAt: world.clock.mono(), confirmed: null }
-      addTo(this.ended, `${name}: ${keyOf(job)}`, delivery)
+      this.ended.getOrInsert(`${name}: ${keyOf(job)}`, []).push(delivery)
     }
     if (type !== 'accept') throw type === 'reject' ? new RejectJob('the job is bad') : new Error('the handler fails')
   }

@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { checkRule } from '../../violation.ts'
 import type { PendingOp } from '../offset-history.ts'
@@ -26,7 +25,7 @@ function byTopic(keys: Iterable<PartitionKey>): Map<string, number[]> {
   const topics = new Map<string, number[]>()
   for (const key of keys) {
     const { topic, partition } = splitKey(key)
-    addTo(topics, topic, partition)
+    topics.getOrInsert(topic, []).push(partition)
   }
   return topics
 }

@@ -1,4 +1,3 @@
-import { addTo } from '../../../base/grouped.ts'
 import type { LastDrain } from './drain-rules.ts'
 import type { Findings } from '../findings.ts'
 import { none } from '../history.ts'
@@ -51,7 +50,7 @@ function findPlaces(analysis: Analysis, keys: readonly string[]): Map<Value, Pla
         if (!analysis.isCommitted(value)) continue
         const name = history.valueName(value)
         const place = { position, record: history.placed(value, log.offsetAt(position)) }
-        addTo(found, name, place)
+        found.getOrInsert(name, []).push(place)
       }
     }
   }

@@ -47,8 +47,7 @@ export class Releases {
 
   at(target: string | null): Release | null {
     if (target === null || !existsSync(this.pathOf(target, programPath))) return null
-    const release = this.known.get(target) ?? cachedReleaseIn(realpathSync(this.pathOf(target)), this.cacheDirectory)
-    this.known.set(target, release)
+    const release = this.known.getOrInsertComputed(target, () => cachedReleaseIn(realpathSync(this.pathOf(target)), this.cacheDirectory))
     return release
   }
 

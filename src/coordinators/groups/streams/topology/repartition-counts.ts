@@ -1,4 +1,3 @@
-import { addTo } from '../../../../base/grouped.ts'
 import { inHashMapOrder } from './hash-order.ts'
 import type { Subtopology } from './topology.ts'
 
@@ -19,7 +18,7 @@ export function repartitionCounts(subtopologies: readonly Subtopology[], sourceC
     for (const topic of subtopology.sourceTopics) node.inputCount = Math.max(node.inputCount, sourceCountOf(topic))
     for (const { name } of subtopology.repartitionSourceTopics) {
       node.inputCount = Math.max(node.inputCount, counts.get(name) ?? 0)
-      addTo(readers, name, node)
+      readers.getOrInsert(name, []).push(node)
     }
     return node
   })
