@@ -53,9 +53,11 @@ test("the controller's metadata decides a first use, not the broker's request", 
 })
 
 test('a timer topic cannot be left to first use while a broker runs no timers', () => {
-  const { controller, alter } = setUp()
+  const { controller, alter, warnings } = setUp()
+  assert.doesNotMatch(warnings().join(), /does not support/)
   controller.register(3)
   assert.equal(alter({ other: { [timersPendingKey]: 'true' } }, ResourceType.GROUP), ErrorCode.INVALID_CONFIG)
+  assert.match(warnings().join(), /Broker 3 does not support odradek.queue.timers.pending of group q.*--job-delays/)
 })
 
 test("a lower min.insync.replicas of the queue clears its timers' eligible leader replicas", () => {

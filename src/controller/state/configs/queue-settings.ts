@@ -3,14 +3,17 @@
 import { deadLetterPrefixOf, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import { topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
+import { rateLimitKey } from '../../../config/queue-rate-limit.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { linkOwnedKeys, owningLink } from '../../../metadata/mirror-settings.ts'
 import { ownerQueueOf } from '../../../metadata/queue-parts.ts'
+import { runsTimers } from '../../../metadata/supported-features.ts'
 import { replicationFactorOf } from '../../../metadata/timer-topics.ts'
 import type { NodeFinding } from '../../../protocol/health-fields.ts'
-import { timersKey, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { timersKey, timersPendingKey, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { deadLetterConfigs, durabilityKeys, sizeKeys, timerTopicConfigs } from '../../../protocol/queues/part-configs.ts'
+import { retryNowKey } from '../../../protocol/queues/retry-now.ts'
 import type { ClusterSettingSources, ControllerState, RecordBatch } from '../state.ts'
 import { clearElr, MIN_ISR } from './min-isr.ts'
 
@@ -77,7 +80,24 @@ export function queuePartFindings(state: ClusterSettingSources): readonly NodeFi
     if (replicationFactorOf(image, name) < replicationFactorOf(image, queue)) keys.push('replication factor')
     return keys.length === 0 ? [] : `Topic ${name} has weaker settings than its queue: ${keys.join(', ')}. Give it those of topic ${queue}.`
   })
-  return weaker.slice(0, findingsMax).map((message) => ({ kind: 'settings-differ', message, nodes: [], partitions: [], isWarning: true }))
+  const messages = [...unsupportedKeyWarnings(image), ...weaker].slice(0, findingsMax)
+  return messages.map((message) => ({ kind: 'settings-differ', message, nodes: [], partitions: [], isWarning: true }))
+}
+
+/** A Kafka broker that joins after these keys were set ignores them. */
+function unsupportedKeyWarnings({ brokers, configs }: ClusterImage): string[] {
+  const kafka = [...brokers.all()].find((it) => !runsTimers(it))
+  if (kafka === undefined) return []
+  const remedies = [
+    [rateLimitKey, 'delete the key'],
+    [retryNowKey, 'delete the key'],
+    [timersPendingKey, 'run "odradek queue create NAME --job-delays"'],
+  ] as const
+  return [...configs.all()].flatMap(({ type, name }) =>
+    remedies
+      .filter(([key]) => configs.of(type, name).has(key))
+      .map(([key, remedy]) => `Broker ${kafka.id} does not support ${key} of group ${name}. Replace the broker, or ${remedy}.`),
+  )
 }
 
 /** A higher number means safer or larger records. */
