@@ -68,7 +68,7 @@ test('a mistaken line does not reach the hosts', () => {
     assert.match(outcomeOf(typed), error, typed)
 })
 
-test("the completion offers commands, and the options of the default subcommand", async () => {
+test('the completion offers commands, and the options of the default subcommand', async () => {
   const complete = async (...words: string[]) => {
     const log = mock.method(console, 'log', () => {})
     await printCandidates(createProgram(''), words, processTerminal).finally(() => log.mock.restore())

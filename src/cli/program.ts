@@ -211,7 +211,11 @@ function addStorageCommands(program: Command): void {
     .option('-c, --config <server.properties>', "the node's configuration file")
     .addOption(allowLossOption('journal:records lets the node start although its journal is missing or cannot be replayed'))
     .action(
-      async (directories: readonly string[], options: { readonly config?: string; readonly allowLoss?: readonly string[] | undefined }, command: Command) => {
+      async (
+        directories: readonly string[],
+        options: { readonly config?: string; readonly allowLoss?: readonly string[] | undefined },
+        command: Command,
+      ) => {
         if ((options.config === undefined) === (directories.length === 0)) command.error('error: name either log directories or --config')
         const { replayJournal } = await import('./storage-command.ts')
         await replayJournal(options.config, directories, options.allowLoss)

@@ -101,7 +101,11 @@ export function downgrade(configFile: string, features: readonly string[]): void
 }
 
 /** Completes the segments of a node that stopped uncleanly, so that Kafka and earlier releases can open its directories. */
-export async function replayJournal(configFile: string | undefined, directories: readonly string[], allowLoss: readonly string[] | undefined): Promise<void> {
+export async function replayJournal(
+  configFile: string | undefined,
+  directories: readonly string[],
+  allowLoss: readonly string[] | undefined,
+): Promise<void> {
   const acceptsLoss = decideConsent(consentOf(allowLoss), [{ subject: journalLossName }]).refused.length === 0
   try {
     const log = logLinesFromEnvironment()

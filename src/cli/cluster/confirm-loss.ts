@@ -1,13 +1,6 @@
 // The one way in which a command reports the records that it destroys, and asks (decision 0162).
 import { abbreviated } from '../../admin/abbreviated.ts'
-import {
-  allowLossFlag,
-  consentOf,
-  decideConsent,
-  type NamedLoss,
-  unknownSubject,
-  type Verdict,
-} from '../../admin/loss/consent.ts'
+import { allowLossFlag, consentOf, decideConsent, type NamedLoss, unknownSubject, type Verdict } from '../../admin/loss/consent.ts'
 import { exceeds, isHarmless, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import { CommandError, type Context } from './context.ts'
 

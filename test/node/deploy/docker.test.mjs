@@ -166,7 +166,7 @@ function dockerTests() {
     })
   }
 
-  dockerTest("Testcontainers for Node starts the image with the manual's tag, and kafkajs uses it", async (t) => {
+  dockerTest("Testcontainers for Node starts the image with the manual's tag, and kafkajs uses it", async () => {
     // Ryuk, which removes leftover containers, would come from a registry.
     const variables = `ODRADEK_PEERS=${testcontainersDirectory()}/.. TESTCONTAINERS_RYUK_DISABLED=true`
     await run(samples.tag)

@@ -10,11 +10,11 @@ const skip = without('micromamba')
 const sentence = /^Odradek needs Node 26\.15 or newer, but this is Node 20\.\d+\.\d+\.\n$/
 const run = (...args) => spawnSync(unsupportedNode(), args, { cwd: root, encoding: 'utf8' })
 
-for (const [name, args, exitCode] of [
-  ['the command', ['dist/app/odradek.cjs', 'server'], 64],
-  ['npm start', ['scripts/start.mjs'], 1],
-  ['npm test', ['scripts/test.mjs'], 1],
-  ['npm run build', ['scripts/prepare.mjs'], 1],
+for (const { name, args, exitCode } of [
+  { name: 'the command', args: ['dist/app/odradek.cjs', 'server'], exitCode: 64 },
+  { name: 'npm start', args: ['scripts/start.mjs'], exitCode: 1 },
+  { name: 'npm test', args: ['scripts/test.mjs'], exitCode: 1 },
+  { name: 'npm run build', args: ['scripts/prepare.mjs'], exitCode: 1 },
 ]) {
   test(`${name} prints one sentence`, { skip }, () => {
     const { status, stdout, stderr } = run(...args)

@@ -93,7 +93,10 @@ test('the commands and flags of 0.8.0 exist, except the removed ones', { skip },
     released.map(([path]) => path).filter((it) => !paths.has(it)),
     removedCommands,
   )
-  assert.deepEqual(releasedFlags.filter((it) => !flags.has(it)).sort(), removedFlags)
+  assert.deepEqual(
+    releasedFlags.filter((it) => !flags.has(it)).sort((a, b) => (a < b ? -1 : 1)),
+    removedFlags,
+  )
 })
 
 test('a line of 0.7.0 is refused, or means the same as in 0.8.0', { skip }, async (t) => {

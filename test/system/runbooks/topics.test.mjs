@@ -173,7 +173,10 @@ runbook('Set-aside records', three, async (book, deployment) => {
   assert.deepEqual(await deployment.read(book.quote('orders-recovered')), ['b', 'c', 'd'])
 
   assert.match((await deployment.cli.run('cluster set-aside discard')).stderr, /Name a topic/)
-  assert.match((await deployment.cli.run('cluster set-aside discard clicks')).stderr, /erases up to \d+ records? of topic clicks[^]*pass --yes/)
+  assert.match(
+    (await deployment.cli.run('cluster set-aside discard clicks')).stderr,
+    /erases up to \d+ records? of topic clicks[^]*pass --yes/,
+  )
   const [{ id, topic }, ...others] = await deployment.cli.json('cluster set-aside list')
   assert.deepEqual([topic, others], ['clicks', []])
   await book.run('set-aside discard', { values: { orders: 'clicks' }, add: ['--id', id] })

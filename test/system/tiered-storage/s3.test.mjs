@@ -204,7 +204,15 @@ function testTieredTopic(kind) {
     await cluster.stop()
 
     cluster = await start({ clusterId: Buffer.alloc(16, 'new').toString('base64url') })
-    const { status, stdout, stderr } = await cli().spawn(['tiering', 'restore', '--from', s3.url, '--store-config', cluster.node(1).file, '--yes'])
+    const { status, stdout, stderr } = await cli().spawn([
+      'tiering',
+      'restore',
+      '--from',
+      s3.url,
+      '--store-config',
+      cluster.node(1).file,
+      '--yes',
+    ])
     assert.equal(status, 0, stdout + stderr)
     await waitForMetadata(cluster)
     // The restore ends each log with a marker that resets the producer state.
