@@ -28,7 +28,7 @@ test('each wrong store setting has one message, which repeats no password', () =
     ['s3.sse.bucket.key.enable', 'true', /sse=aws:kms/],
     ['s3.storage.class', 'DEEP_ARCHIVE', /cannot read/],
     ['s3.region', 'EU West', /eu-west-1/],
-    ['s3.credentials', 'profile', /web-identity/],
+    ['s3.credentials', 'chain', /web-identity/],
     ['s3.secret.access.key', 'hunter2', /is required/],
   ] as const) {
     const messages = objectStoreProblems(layer({ [name]: value })).map((it) => it.message)

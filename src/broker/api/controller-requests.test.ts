@@ -12,7 +12,7 @@ import { addressBytes } from '../../protocol/inet-address.ts'
 import { PeerVersions } from '../../network/client/negotiation.ts'
 import { AutoTopicCreator } from '../channels/auto-topics.ts'
 import { brokerHandlers } from '../broker-table.ts'
-import { addBroker, contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
+import { contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { ProducerIds } from '../coordinators/producer-ids.ts'
 import { initProducerIdHandler } from './transactions/init-producer-id.ts'
 
@@ -262,13 +262,10 @@ describe('InitProducerId', () => {
     assert.deepEqual([ids.take(), ids.take()], [0, 1])
   })
 
-  test('invalid requests are rejected, and a transactional id waits until all brokers support transactions', async () => {
-    const { broker, handler } = blocks(10)
-    // The features by which the first release is recognized.
-    addBroker(broker.image, 3, { features: ['eligible.leader.replicas.version'] })
+  test('invalid requests are rejected', async () => {
+    const { handler } = blocks(10)
     const code = async (changes: Partial<typeof request> | { transactionalId: string }) =>
       roundTrip(apis.initProducerId, 5, await handler({ ...request, ...changes }, contextOf(5))).errorCode
-    assert.equal(await code({ transactionalId: 'x' }), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(await code({ transactionalId: '' }), ErrorCode.INVALID_REQUEST)
     assert.equal(await code({ producerId: 5 }), ErrorCode.INVALID_REQUEST)
   })

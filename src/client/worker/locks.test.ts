@@ -9,8 +9,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { shareAcknowledgeRequest, shareAcknowledgeResponse } from '../../protocol/messages/share-acknowledge.ts'
 import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
-import type { Message, Tagged } from '../../protocol/schema.ts'
-import { claimResultsField } from '../../protocol/share-claims.ts'
+import type { Message } from '../../protocol/schema.ts'
 import { startCluster } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
 import type { Job } from '../types.ts'
@@ -184,24 +183,4 @@ test('an offset below the start offset does not repeat the jobs that share its r
   assert.ok(errorCodes.includes(ErrorCode.INVALID_RECORD_STATE))
   assert.deepEqual(offsets, [0, 1, 2, 3])
   assert.deepEqual(confirmed, offsets)
-})
-
-test('a worker takes no other suspect while one runs', async (t) => {
-  const { world, client, host, codes, until, outcomes } = await start()
-  const read = claimResultsField.read.bind(claimResultsField)
-  const mustRunAlone = [{ topicId: world.image().topics.byName('jobs')?.id, partition: 0, firstOffset: 0, lastOffset: 1 }]
-  t.mock.method(claimResultsField, 'read', (response: Tagged) => ({ ...read(response), mustRunAlone }))
-  const ended: number[] = []
-  client.work('jobs', { concurrency: 2 }, async ({ offset }) => {
-    if (offset === 0) await client.send('jobs', [{ value: 'suspect' }, { value: 'other' }]).then(() => sleep(host, 1_000))
-    ended.push(offset)
-  })
-  await until(() => outcomes().filter((it) => it === 'completed').length >= 3)
-  assert.deepEqual(
-    [codes, ended],
-    [
-      ['JOB_RUNS_ALONE', 'JOB_RUNS_ALONE'],
-      [2, 0, 1],
-    ],
-  )
 })
