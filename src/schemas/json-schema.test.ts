@@ -28,38 +28,6 @@ test('a violation names the field', () => {
   assert.throws(() => codec.encode('{"items":[{}],"items":[]}'), /Duplicate key/)
 })
 
-test('a violation of an enum or a constant names the allowed values', () => {
-  const codec = compile({
-    properties: { 'a b': { items: { $ref: '#/$defs/size' } }, kind: { const: 'tea' } },
-    $defs: { size: { enum: ['S', 1] } },
-  })
-  assert.throws(() => codec.encode('{"a b":["M"]}'), { message: 'field a b.0: Instance does not match any of ["S",1]' })
-  assert.throws(() => codec.encode('{"kind":1}'), { message: 'field kind: Instance does not match "tea"' })
-})
-
-test('a violation in a field whose name is not valid Unicode is reported', () => {
-  assert.throws(() => compile({ additionalProperties: false }).encode('{"\\ud800":1}'), /SchemaError: field .*does not allow it/)
-})
-
-test('a branch counts the properties of a preceding reference as evaluated, also in a deep record', () => {
-  const codec = compile({
-    $schema: 'https://json-schema.org/draft/2020-12/schema',
-    $ref: '#/$defs/base',
-    oneOf: ['a', 'b'].map((it) => ({ properties: { [it]: true }, required: [it], unevaluatedProperties: false })),
-    $defs: { base: { properties: { next: { $ref: '#' } } } },
-  })
-  const nested = (leaf: string): string => `${'{"a":1,"next":'.repeat(100)}${leaf}${'}'.repeat(100)}`
-  codec.encode(nested('{"b":1}'))
-  assert.throws(() => codec.encode(nested('{"b":1,"c":1}')), /next: Instance does not match exactly one|does not allow it/)
-})
-
-test('a schema whose translation would grow exponentially is refused', () => {
-  const next = (at: number) => ({ $ref: `#/$defs/${at + 1}` })
-  const $defs = Array.from({ length: 40 }, (_, at) => ({ if: true, allOf: [next(at)], else: next(at) }))
-  const codec = compile({ ...next(-1), $defs: [...$defs, { unevaluatedProperties: false }] })
-  for (const json of ['{}', '1']) assert.throws(() => codec.encode(json), /its references expand to too many subschemas/)
-})
-
 test('a keyword applies whichever draft the schema declares', () => {
   const drafts = ['draft-04/schema#', 'draft-06/schema#', 'draft-07/schema#', 'draft/2019-09/schema', 'draft/2020-12/schema']
   for (const $schema of [undefined, ...drafts.map((it) => `https://json-schema.org/${it}`)]) {

@@ -1,13 +1,14 @@
 // The payload is JSON text. Only encoding validates it: a stored record that violates its schema is still worth reading.
+import { type OutputUnit, type Schema, validate } from '@cfworker/json-schema'
 import { jsonChildren } from '../base/json-source.ts'
 import { messageOf } from '../base/log-text.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
 import { isObject, mismatch, parseExact, utf8Text } from './exact-json.ts'
-import { type JsonSchema, type LinkedJsonSchema, linkJsonSchema, refTarget } from './json/linker.ts'
+import { type JsonSchema, type LinkedJsonSchema, linkJsonSchema } from './json/linker.ts'
 import { allowingOverlap } from './json/overlap.ts'
 import { jsonSample } from './json/sample.ts'
-import { withProblemText } from './json/translator.ts'
-import { JsonValidator } from './json/validator.ts'
+
+const violationsShownMax = 3
 
 interface JsonSchemaCodec extends SchemaCodec {
   /** Validates like `encode`, but the value may match several branches of a `oneOf`. */
@@ -17,24 +18,27 @@ interface JsonSchemaCodec extends SchemaCodec {
 export function jsonSchemaCodec(source: SchemaSource): JsonSchemaCodec {
   const schema = parseSchema(source.schema)
   let linked: LinkedJsonSchema | undefined
-  let forWriting: JsonValidator | undefined
-  let forReading: JsonValidator | undefined
+  let forReading: LinkedJsonSchema | undefined
   function withLinked<T>(work: (linked: LinkedJsonSchema) => T): T {
     try {
       linked ??= linkJsonSchema(schema, new Map(source.references.map((it) => [it.name.replace(/#.*/, ''), parseSchema(it.schema)])))
       return work(linked)
     } catch (error) {
-      throw new SchemaError(`cannot apply the JSON schema: ${withProblemText(messageOf(error))}`)
+      // The message for an unresolved reference continues with every key of `targets`.
+      throw new SchemaError(`cannot apply the JSON schema: ${messageOf(error).replace(/\.?\s+(Absolute URI|Known schemas).*/s, '')}`)
     }
   }
-  function check(json: string, select: (linked: LinkedJsonSchema) => JsonValidator): void {
+  function check(json: string, select: (linked: LinkedJsonSchema) => LinkedJsonSchema): void {
     // Refuses conflicting values for one name, of which validation would see only the last.
     parseExact(json)
-    const violation = withLinked((it) => select(it).violationOf(JSON.parse(json)))
-    if (violation !== null) throw new SchemaError(violation)
+    const violations = withLinked((it) => {
+      const { root, draft, targets } = select(it)
+      return validate(JSON.parse(json), root, draft, targets).errors
+    })
+    if (violations.length > 0) throw new SchemaError(describeViolations(violations))
   }
   return {
-    checkReadable: (json) => check(json, (it) => (forReading ??= new JsonValidator(allowingOverlap(it)))),
+    checkReadable: (json) => check(json, (it) => (forReading ??= allowingOverlap(it))),
     decode(payload) {
       const text = utf8Text(payload)
       try {
@@ -45,28 +49,35 @@ export function jsonSchemaCodec(source: SchemaSource): JsonSchemaCodec {
       return jsonChildren(`[${text}]`).join('')
     },
     encode(json) {
-      check(json, (it) => (forWriting ??= new JsonValidator(it)))
+      check(json, (it) => it)
       return { payload: Buffer.from(json), messageIndexes: null }
     },
     sample: () => withLinked(jsonSample),
-    takesArrays: () => withLinked(({ root }) => allowsArrays(root)),
+    takesArrays: () => withLinked(({ root, targets }) => allowsArrays(root, targets)),
   }
 }
 
-function parseSchema(text: string): JsonSchema {
+function parseSchema(text: string): Schema | boolean {
   const schema = parseExact(text)
   if (typeof schema !== 'boolean' && !isObject(schema)) throw mismatch('an object or a boolean', schema)
-  return JSON.parse(text) as JsonSchema
+  return JSON.parse(text) as Schema | boolean
 }
 
-function allowsArrays(schema: JsonSchema): boolean {
+function allowsArrays(schema: JsonSchema, targets: LinkedJsonSchema['targets']): boolean {
   if (typeof schema === 'boolean') return schema
-  const { type = 'array', allOf = [], anyOf = [true], oneOf = [true], [refTarget]: target = true } = schema
-  return (
-    [type].flat().includes('array') &&
-    allowsArrays(target) &&
-    allOf.every(allowsArrays) &&
-    anyOf.some(allowsArrays) &&
-    oneOf.some(allowsArrays)
-  )
+  const allows = (it: JsonSchema): boolean => allowsArrays(it, targets)
+  const { type = 'array', allOf = [], anyOf = [true], oneOf = [true], __absolute_ref__: key = '' } = schema
+  return [type].flat().includes('array') && allows(targets[key] ?? true) && allOf.every(allows) && anyOf.some(allows) && oneOf.some(allows)
+}
+
+/** The validator lists each enclosing value before the value that failed. Only the innermost errors give a reason. */
+function describeViolations(errors: readonly OutputUnit[]): string {
+  const location = errors.reduce((inner, it) => (it.instanceLocation.startsWith(`${inner}/`) ? it.instanceLocation : inner), '#')
+  const innermost = errors.filter((it) => it.instanceLocation === location && it.keyword !== '$ref' && it.keyword !== 'false')
+  // The validator words an exclusive minimum like an inclusive one.
+  const reasons = innermost
+    .slice(0, violationsShownMax)
+    .map((it) => (it.keyword === 'exclusiveMinimum' ? it.error.replace('less than', 'less than or equal to') : it.error))
+  const reason = reasons.join(' ').replace(/\.$/, '') || 'the schema does not allow it'
+  return location === '#' ? reason : `field ${decodeURI(location.slice(2)).replaceAll('/', '.')}: ${reason}`
 }

@@ -119,7 +119,7 @@ function checkJsonPairs(generate: (pick: Pick) => object): number {
     assert.ok(canRead('JSON', pair[0], { ...pair[0], title: 'Other' }), JSON.stringify(pair[0]))
     if (!canRead('JSON', ...pair)) continue
     compatible += 1
-    const [reader, writer] = pair.map((it) => new Validator(it as Schema, { defaultDraft: '2020-12' }))
+    const [reader, writer] = pair.map((it) => new Validator(structuredClone(it) as Schema, '2020-12'))
     const lost = instances.filter((it) => writer?.validate(it).valid && !reader?.validate(it).valid)
     const codec = jsonSchemaValues({ type: 'JSON', schema: JSON.stringify(pair[0]), references: [] })
     for (const sample of lost) {

@@ -1,26 +1,16 @@
-// Resolves the references of JSON schemas. The validator's own resolver refuses what registries accept: mixed drafts, draft 6, an id that
-// appears twice, and a reference whose registered name differs from its id.
-import type { SchemaDraft, SchemaObject } from '@cfworker/json-schema'
+// Prepares JSON schemas for the validator. The library's own resolver takes every object for a schema, even an example, and compares
+// pointers without decoding them. This one visits only subschemas and the targets of references.
+import type { Schema, SchemaDraft } from '@cfworker/json-schema'
 import { SchemaError } from '../codec.ts'
 import { toJavaScriptPattern } from '../java-pattern.ts'
 
-export const refTarget = Symbol('target of $ref')
-export const recursiveTarget = Symbol('default target of $recursiveRef')
-
-export interface LinkedObject extends SchemaObject {
-  /** Missing if the reference is unresolved. */
-  [refTarget]?: JsonSchema | undefined
-  [recursiveTarget]?: LinkedObject
-}
-
-export type JsonSchema = LinkedObject | boolean
+export type JsonSchema = Schema | boolean
 
 export interface LinkedJsonSchema {
   readonly root: JsonSchema
   readonly draft: SchemaDraft
-  /** With all subschemas and referenced schemas. */
-  readonly schemaCount: number
-  readonly hasUnevaluated: boolean
+  /** By the `__absolute_ref__` of the referring schema. An unresolved reference has no entry. */
+  readonly targets: Record<string, JsonSchema>
 }
 
 /** The base of relative references. URLs only identify schemas, and are never requested. */
@@ -33,9 +23,10 @@ const subschemaMapKeywords = /^(?:\$defs|definitions|properties|patternPropertie
 /** Changes the schemas in place. A registry names a reference by the text of its `$ref`, which need not match the `$id` of its schema. */
 export function linkJsonSchema(root: JsonSchema, references: ReadonlyMap<string, JsonSchema>): LinkedJsonSchema {
   const byUrl = new Map<string, JsonSchema>([[baseUrl, root]])
-  const scopes = new Map<LinkedObject, { readonly url: string; readonly resource: LinkedObject; readonly document: LinkedObject }>()
+  const scopes = new Map<Schema, { readonly url: string; readonly resource: Schema; readonly document: Schema }>()
+  const targets: Record<string, JsonSchema> = {}
 
-  function visit(schema: unknown, base: string, parent?: LinkedObject): void {
+  function visit(schema: unknown, base: string, parent?: Schema): void {
     if (!isSchemaObject(schema) || scopes.has(schema)) return
     const id: unknown = schema.$id ?? schema['id']
     const [location = '', fragment] = typeof id === 'string' ? id.split('#') : []
@@ -62,24 +53,26 @@ export function linkJsonSchema(root: JsonSchema, references: ReadonlyMap<string,
     throw new SchemaError(`the type ${JSON.stringify(root.type)} is not one of ${typeNames.join(', ')}`)
   visit(root, baseUrl)
   for (const [name, schema] of references) visit(schema, resolved(name, baseUrl))
+  let count = 0
+  const keyOf = (target: JsonSchema | undefined): string => {
+    count += 1
+    if (target !== undefined) targets[count] = target
+    return String(count)
+  }
   // The iteration includes the targets that `find` adds.
   for (const [schema, { url, resource, document }] of scopes) {
-    if (schema.$recursiveRef !== undefined) schema[recursiveTarget] = resource
+    if (schema.$recursiveRef !== undefined) Object.assign(schema, { __absolute_recursive_ref__: keyOf(resource) })
     if (typeof schema.$ref !== 'string') continue
     const [location = '', fragment = ''] = schema.$ref.split(/#(.*)/s)
     // Generators give subschemas an id, and still write pointers from the root of the document.
     const [first, second] = location === '' ? [resource, document] : [byUrl.get(resolved(location, url)), references.get(location)]
-    schema[refTarget] = find(first, fragment) ?? find(second, fragment)
+    Object.assign(schema, { __absolute_ref__: keyOf(find(first, fragment) ?? find(second, fragment)) })
   }
   for (const schema of scopes.keys()) translateDialects(schema)
-  return { root, draft: draftOf(root), schemaCount: scopes.size, hasUnevaluated: scopes.keys().some(hasUnevaluated) }
+  return { root, draft: draftOf(root), targets }
 }
 
-function hasUnevaluated(schema: LinkedObject): boolean {
-  return schema.unevaluatedProperties !== undefined || schema.unevaluatedItems !== undefined
-}
-
-export function isSchemaObject(value: unknown): value is LinkedObject {
+export function isSchemaObject(value: unknown): value is Schema {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
@@ -88,16 +81,12 @@ function resolved(location: string, base: string): string {
   return URL.canParse(location, base) ? new URL(location, base).href : location
 }
 
-/** Unlike `decodeURIComponent`, it accepts any text. */
-export function percentDecoded(text: string): string {
-  return text.replace(/(?:%[\da-f]{2})+/gi, (it) => Buffer.from(it.replaceAll('%', ''), 'hex').toString())
-}
-
-function atPointer(root: LinkedObject, pointer: string): JsonSchema | undefined {
+function atPointer(root: Schema, pointer: string): JsonSchema | undefined {
   if (!pointer.startsWith('/')) return undefined
   let value: unknown = root
   for (const step of pointer.split('/').slice(1)) {
-    const name = percentDecoded(step).replaceAll('~1', '/').replaceAll('~0', '~')
+    const decoded = step.replace(/(?:%[\da-f]{2})+/gi, (it) => Buffer.from(it.replaceAll('%', ''), 'hex').toString())
+    const name = decoded.replaceAll('~1', '/').replaceAll('~0', '~')
     value = Object.getOwnPropertyDescriptor(value ?? {}, name)?.value
   }
   if (value === undefined && pointer === '/') return root
@@ -105,7 +94,7 @@ function atPointer(root: LinkedObject, pointer: string): JsonSchema | undefined 
 }
 
 /** Rewrites the notations of Java, OpenAPI 3.0 and drafts 3 and 4 as draft 7. */
-function translateDialects(schema: LinkedObject): void {
+function translateDialects(schema: Schema): void {
   if (typeof schema.pattern === 'string') schema.pattern = toJavaScriptPattern(schema.pattern)
   if (schema.patternProperties !== undefined)
     schema.patternProperties = Object.fromEntries(

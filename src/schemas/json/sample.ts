@@ -1,8 +1,8 @@
 // No method finds a value for every JSON schema. This one proposes likely values for each subschema, and keeps those that validate.
+import { type Schema, validate } from '@cfworker/json-schema'
 import { SchemaError } from '../codec.ts'
-import { type JsonSchema, type LinkedJsonSchema, type LinkedObject, refTarget } from './linker.ts'
+import type { JsonSchema, LinkedJsonSchema } from './linker.ts'
 import { patternSample } from './pattern-sample.ts'
-import { JsonValidator } from './validator.ts'
 
 const stepsMax = 20_000
 const depthMax = 30
@@ -10,8 +10,6 @@ const depthMax = 30
 const optionalDepthMax = 5
 const lengthMax = 10_000
 const variantsMax = 20
-
-const anyString: LinkedObject = { type: 'string' }
 
 const formats = new Map([
   ['date', '1970-01-01'],
@@ -29,18 +27,17 @@ const formats = new Map([
 ])
 
 /** The schemas that applied to each enclosing value. */
-type Path = readonly (readonly LinkedObject[])[]
+type Path = readonly (readonly Schema[])[]
 
-export function jsonSample(linked: LinkedJsonSchema): string {
-  const validator = new JsonValidator(linked)
+export function jsonSample({ root, draft, targets }: LinkedJsonSchema): string {
   let steps = 0
 
   /** Each way to satisfy the combinators, as the list of schemas that then apply together. */
-  function* alternatives([next, ...rest]: readonly JsonSchema[], chosen: readonly LinkedObject[] = []): Generator<readonly LinkedObject[]> {
+  function* alternatives([next, ...rest]: readonly JsonSchema[], chosen: readonly Schema[] = []): Generator<readonly Schema[]> {
     if (next === false || ++steps > stepsMax) return
     if (next === undefined) return yield chosen
     if (next === true || chosen.includes(next)) return yield* alternatives(rest, chosen)
-    const all = [...rest, ...(next.allOf ?? []), next[refTarget] ?? true]
+    const all = [...rest, ...(next.allOf ?? []), targets[next.__absolute_ref__ ?? ''] ?? true]
     for (const any of next.anyOf ?? [true])
       for (const one of next.oneOf ?? [true])
         for (const branch of next.if === undefined ? [[]] : [[next.if, next.then ?? true], [next.else ?? true]])
@@ -52,12 +49,12 @@ export function jsonSample(linked: LinkedJsonSchema): string {
     for (const parts of alternatives(schemas)) {
       if (parts.length > 0 && path.some((outer) => parts.every((it) => outer.includes(it)))) continue
       for (const value of proposals(parts, [...path, parts]))
-        if (value !== undefined && schemas.every((it) => validator.accepts(value, it))) yield value
+        if (value !== undefined && schemas.every((it) => validate(value, it, draft, targets).valid)) yield value
     }
   }
 
-  function* proposals(parts: readonly LinkedObject[], path: Path): Generator {
-    const merged = parts.reduce<LinkedObject>((all, it) => ({ ...it, ...all }), {})
+  function* proposals(parts: readonly Schema[], path: Path): Generator {
+    const merged = parts.reduce<Schema>((all, it) => ({ ...it, ...all }), {})
     yield* [merged['const'], ...[merged['examples']].flat(), merged['example'], merged['default'] ?? undefined, ...(merged.enum ?? [])]
     const implied = merged.properties || merged.required ? ['object'] : merged.items ? ['array'] : ['string', 'number', 'boolean', 'object']
     for (const type of [merged.type ?? implied].flat()) {
@@ -70,14 +67,14 @@ export function jsonSample(linked: LinkedJsonSchema): string {
     yield null
   }
 
-  function* objects(parts: readonly LinkedObject[], { minProperties = 0, propertyNames = {} }: LinkedObject, path: Path): Generator {
+  function* objects(parts: readonly Schema[], { minProperties = 0, propertyNames = {} }: Schema, path: Path): Generator {
     const required = new Set(parts.flatMap((it) => it.required ?? []))
     const optional = path.length > optionalDepthMax || steps > stepsMax / 2 ? [] : parts.flatMap((it) => Object.keys(it.properties ?? {}))
     const names = new Set([...optional, ...required])
     for (const pattern of parts.flatMap((it) => Object.keys(it.patternProperties ?? {})))
       if (names.size < minProperties) names.add(patternSample(pattern, 1))
     if (names.size < minProperties)
-      for (const name of values([anyString, propertyNames], path)) if (names.add(String(name)).size >= minProperties) break
+      for (const name of values([{ type: 'string' }, propertyNames], path)) if (names.add(String(name)).size >= minProperties) break
     const members = [...names].flatMap((name) => {
       const [value] = values(
         parts.flatMap((it) => propertySchemas(it, name)),
@@ -90,7 +87,7 @@ export function jsonSample(linked: LinkedJsonSchema): string {
     yield Object.fromEntries(members.slice(0, minProperties))
   }
 
-  function* arrays(parts: readonly LinkedObject[], merged: LinkedObject, path: Path): Generator {
+  function* arrays(parts: readonly Schema[], merged: Schema, path: Path): Generator {
     const { minItems = 0, maxItems = lengthMax, contains = true, minContains = 1, uniqueItems = false } = merged
     const length = Math.min(maxItems, Math.max(minItems, minContains, tupleOf(merged).length))
     const items: unknown[] = []
@@ -105,26 +102,23 @@ export function jsonSample(linked: LinkedJsonSchema): string {
     yield* [items, []]
   }
 
-  const [value] = values([linked.root], [])
+  const [value] = values([root], [])
   if (value === undefined)
     throw new SchemaError('no sample was found that fits the schema; check its constraints, or add one to its "examples"')
   return JSON.stringify(value)
 }
 
-function tupleOf({ prefixItems, items }: LinkedObject): readonly JsonSchema[] {
+function tupleOf({ prefixItems, items }: Schema): readonly JsonSchema[] {
   return prefixItems ?? (Array.isArray(items) ? items : [])
 }
 
-function propertySchemas(
-  { properties = {}, patternProperties = {}, additionalProperties = true }: LinkedObject,
-  name: string,
-): JsonSchema[] {
+function propertySchemas({ properties = {}, patternProperties = {}, additionalProperties = true }: Schema, name: string): JsonSchema[] {
   const schemas = Object.entries(patternProperties).flatMap(([pattern, it]) => (new RegExp(pattern, 'u').test(name) ? [it] : []))
   if (Object.hasOwn(properties, name)) schemas.push(properties[name] ?? true)
   return schemas.length > 0 ? schemas : [additionalProperties]
 }
 
-function* strings({ format = '', pattern, minLength = 0, maxLength }: LinkedObject): Generator {
+function* strings({ format = '', pattern, minLength = 0, maxLength }: Schema): Generator {
   const length = Math.min(minLength, lengthMax)
   yield formats.get(format)
   for (let at = 0; at < variantsMax; at += 1) {
@@ -135,7 +129,7 @@ function* strings({ format = '', pattern, minLength = 0, maxLength }: LinkedObje
   yield 'Sample-text1!'.padEnd(length, 'x')
 }
 
-function* numbers({ minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf = 1 }: LinkedObject): Generator<number> {
+function* numbers({ minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf = 1 }: Schema): Generator<number> {
   const [low, high] = [Number(exclusiveMinimum ?? minimum ?? -Infinity), Number(exclusiveMaximum ?? maximum ?? Infinity)]
   const nearest = Math.round(Math.min(Math.max(0, low), high) / multipleOf)
   for (let at = 0; at < variantsMax; at += 1) for (const it of [nearest + at, nearest - at]) yield Number((it * multipleOf).toPrecision(15))

@@ -195,7 +195,7 @@ test('a password is read on demand, from a variable or beside the file', async (
 
 test('the shipped JSON Schema accepts a file, finds mistakes and lists settings', () => {
   const text = readFileSync('deploy/resources.schema.json', 'utf8')
-  const validator = new Validator(JSON.parse(text) as Schema, { defaultDraft: '7' })
+  const validator = new Validator(JSON.parse(text) as Schema, '7')
   for (const it of [sample, annotated]) assert.deepEqual(validator.validate(parse(it)).errors, [])
   for (const it of ['topic: {}', 'topics: { a: { partitons: 1 } }', 'topics: { a: { config: 1 } }', 'users: [{ name: a, password: b }]'])
     assert.equal(validator.validate(parse(it)).valid, false, it)
