@@ -2,6 +2,7 @@
 //   node application.mjs CLIENT_OPTIONS consume|work SCENARIO
 import { executionAsyncId } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
+import { createReadStream, stat } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promiseHooks } from 'node:v8'
 
@@ -53,6 +54,9 @@ const scenarios = {
     process.kill(process.pid, 'SIGTERM')
   }),
   timer: causing(() => setTimeout(() => void close(), 1)),
+  nextTick: causing(() => process.nextTick(() => void close())),
+  fileCallback: causing(() => stat('.', () => void close())),
+  streamError: causing(() => createReadStream(randomUUID()).on('error', () => void close())),
   awaitsAtOnce: close,
   awaitsAfterTimer: shutDown,
   withoutListener: causing(() => Promise.reject(new Error('nobody awaits this'))),
@@ -64,10 +68,14 @@ const scenarios = {
   },
 }
 
+scenarios.rejectionBesideSignalExit = scenarios.unhandledRejection
+
 const topic = randomUUID()
 await client.send(topic, { value: 'v' })
 client[kind]({ group: topic, topics: [topic] }, async () => {
   await scenarios[scenario]()
   steps.push('handled')
 })
+// signal-exit restores the function that it saved when it was imported.
+if (scenario === 'rejectionBesideSignalExit') process.emit = originalEmit
 process.once('beforeExit', () => process.emit !== originalEmit && steps.push('process.emit is still wrapped'))

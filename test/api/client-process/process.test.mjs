@@ -26,7 +26,16 @@ for (const kind of ['consume', 'work'])
   describe(kind, { concurrency: 4 }, () => {
     test('enables no promise hook and no async hook', async () => assert.deepEqual(await run(kind, 'hooks'), ['handled', 'closed']))
 
-    for (const scenario of ['unhandledRejection', 'uncaughtException', 'signal', 'timer'])
+    for (const scenario of [
+      'unhandledRejection',
+      'rejectionBesideSignalExit',
+      'uncaughtException',
+      'signal',
+      'timer',
+      'nextTick',
+      'fileCallback',
+      'streamError',
+    ])
       test(`close() waits for the handler that has caused its ${scenario}`, async () =>
         assert.deepEqual(await run(kind, scenario), ['handled', 'closed']))
 
