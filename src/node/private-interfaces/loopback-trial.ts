@@ -3,8 +3,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { Millis } from '../../base/units.ts'
 import type { SocketReader } from '../system/socket-reader.ts'
 
-/** A trial takes a few milliseconds. */
-const trialTimeoutMs: Millis = 5_000
+/** A trial takes a few milliseconds. Its time limit counts ticks, so that a pause of the process uses only one. */
+const tickMs: Millis = 100
+const ticksMax = 50
 const message = 'odradek'
 export const trialBufferBytes = 64
 
@@ -24,7 +25,12 @@ export async function passesOnLoopback(trial: (pair: SocketPair) => Promise<bool
   using resources = new DisposableStack()
   const own = <T extends Socket>(socket: T): T => resources.adopt(socket.on('error', ignore), (it) => it.destroy())
   const timedOut = Promise.withResolvers<null>()
-  resources.adopt(setTimeout(timedOut.resolve, trialTimeoutMs, null), clearTimeout)
+  let ticks = 0
+  const onTick = (): void => {
+    ticks += 1
+    if (ticks === ticksMax) timedOut.resolve(null)
+  }
+  resources.adopt(setInterval(onTick, tickMs), clearInterval)
   const server = resources.adopt(createServer({ pauseOnConnect: true }).on('error', ignore), (it) => it.close())
 
   const open = async (): Promise<SocketPair> => {
