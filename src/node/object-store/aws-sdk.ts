@@ -110,8 +110,9 @@ export async function handle(request: Protocols.HttpRequest, transport: Transpor
     options: { method, path: query === '' ? request.path : `${request.path}?${query}`, headers },
     body: body === undefined || Buffer.isBuffer(body) ? body : Buffer.from(body),
   })
-  const { date: _date, ...undated } = reply.headers
-  const replyHeaders = (showsServerTime(reply) ? reply.headers : undated) as Record<string, string>
+  // The SDK fails a download whose unused Last-Modified has another format than S3's.
+  const { date, 'last-modified': _lastModified, ...used } = reply.headers
+  const replyHeaders = (showsServerTime(reply) ? { ...used, date } : used) as Record<string, string>
   return { response: { statusCode: reply.status, headers: replyHeaders, body: Readable.from([reply.body]) } }
 }
 

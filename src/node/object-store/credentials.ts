@@ -196,11 +196,13 @@ async function withRetries(load: () => Promise<Issued>): Promise<Issued> {
   }
 }
 
-/** Omits the text of a response from STS, which may repeat a token. */
+/** Omits the text of a response, which may hold a token, and a credential process's arguments and output. */
 function reasonOf(error: unknown): string {
   const { status, code } = serviceErrorOf(error)
   if (status !== undefined) return `STS responded with HTTP ${status} ${code}`.trim()
   return messageOf(error)
+    .replace(/Command failed.*/s, 'its credential_process failed. Run that command to see why')
+    .replace(/(SyntaxError|Unexpected token|").*is not valid JSON.*/s, 'the response is not valid JSON')
     .replaceAll(/\s+/g, ' ')
     .replace(/\.? ?$/, '')
 }

@@ -51,8 +51,8 @@ export function serviceErrorOf(error: unknown): ServiceError {
   return {
     status: $metadata?.httpStatusCode,
     code,
-    // Without a code, the text is a complaint of the SDK's parser.
-    message: code === '' || message === 'UnknownError' ? '' : message,
+    // Without a code, the text is a complaint of the SDK's parser, which explains only a response with a success status.
+    message: (code === '' && $metadata?.httpStatusCode !== 200) || message === 'UnknownError' ? '' : message,
     region: textOf(elements['Region'] || $response?.headers['x-amz-bucket-region']),
     archiveTier: textOf(elements['AccessTier'] || elements['StorageClass']),
   }

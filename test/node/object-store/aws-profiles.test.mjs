@@ -127,6 +127,24 @@ test('a profile runs its credential process, and closing the store does not wait
   await assert.rejects(read, /aborted/)
 })
 
+test("an error repeats neither a credential process's arguments nor an endpoint's response", async (t) => {
+  const { environment, endpoint } = await machineWith(t, {
+    config: `[default]\ncredential_process = "${process.execPath}" -e "process.exit(1)" PRIVATE\n`,
+  })
+  const container = await serve(t, [reply('PRIVATE key')])
+  for (const { source, reason } of [
+    { source: 'profile', reason: /credential_process failed/ },
+    { source: 'container', reason: /not valid JSON/ },
+  ]) {
+    const variables = { ...environment, AWS_CONTAINER_CREDENTIALS_FULL_URI: container.endpoint }
+    await assert.rejects(readInChild({ credentials: { source }, endpoint }, variables), ({ message }) => {
+      assert.match(message, reason)
+      assert.doesNotMatch(message, /PRIVATE/)
+      return true
+    })
+  }
+})
+
 const tokenFile = `sso/cache/${createHash('sha1').update('company').digest('hex')}.json`
 const signOnConfig = `[profile work]
 sso_session = company

@@ -48,6 +48,13 @@ test('throttling and a truncated body are retried, and connections are reused', 
   assert.equal(new Set(requests.map((it) => it.port)).size, 2)
 })
 
+test('a date in another format fails no download, and is named if it fails a listing', async (t) => {
+  const listing = '<ListBucketResult><Contents><Key>a</Key><LastModified>yesterday</LastModified></Contents></ListBucketResult>'
+  const { store } = await storeOn(t, [reply(bytes, 200, { 'last-modified': '2026-01-02T03:04:05Z' }), reply(listing)])
+  assert.deepEqual(await store.get('a'), bytes)
+  await assert.rejects(store.list(''), /timestamp|date/i)
+})
+
 test('each open connection counts once in the descriptor budget', async (t) => {
   const budget = DescriptorBudget.create(() => 1024)
   const { store } = await storeOn(t, [reply(bytes)], { budget })
