@@ -10,6 +10,11 @@ import { unreachable } from '../base/assert.ts'
 /** The oldest release that shares a cluster with this one, and the oldest target of a rollback. No archive of it is published. */
 export const baseline = { version: '0.8.0', commit: 'cd42720a9' } as const
 
+/** For a host whose Node is too old to show its release. On the newer Node, a request above 16 MiB stops a broker of an old release. */
+export const nodeUpgradeOrder =
+  `Odradek ${baseline.version} comes before Node: first roll an older cluster to ${baseline.version}, or upgrade it with a stop. ` +
+  'See docs/operations/upgrade.md#upgrade-node.'
+
 /** What a running node has said about itself. */
 export type ReportedRelease = 'old' | 'supported' | 'kafka'
 

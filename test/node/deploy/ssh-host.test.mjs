@@ -224,7 +224,8 @@ test('the login and the install script refuse an old Node, and change nothing', 
   const refusal = (version) => `Odradek needs Node 26.15 or newer, but this is Node ${version}.`
   write('old-node.cjs', "Object.defineProperty(process, 'version', { value: 'v26.9.0' })")
   const login = connect({ env: { ...env, NODE_OPTIONS: `--require ${path('old-node.cjs')}` } })
-  await assert.rejects(login, (error) => error.kind === 'unsupported' && error.message.endsWith(`/node: ${refusal('26.9.0')}`))
+  await assert.rejects(login, (error) => error.kind === 'unsupported' && error.message.includes(`/node: ${refusal('26.9.0')} `))
+  await assert.rejects(login, /Odradek 0.8.0 comes before Node.*with a stop.*docs\/operations\/upgrade.md#upgrade-node\.$/)
 
   write('install', installScript)
   writeFileSync(path('release.tar.gz'), (await archive('')).bytes)

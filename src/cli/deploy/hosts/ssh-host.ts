@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
 import { Duplex } from 'node:stream'
+import { nodeUpgradeOrder } from '../../../admin/old-releases.ts'
 import { nodeVersionProblem } from '../../../base/node-version.ts'
 import { NetworkError } from '../../../base/ports.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
@@ -90,7 +91,7 @@ async function logIn(name: string, options: SshOptions): Promise<Session> {
   try {
     const [version, path] = (await login) as [string, string]
     const problem = nodeVersionProblem(version)
-    if (problem !== null) throw new HostError(name, 'unsupported', `${path}: ${problem}`)
+    if (problem !== null) throw new HostError(name, 'unsupported', `${path}: ${problem} ${nodeUpgradeOrder}`)
     await session.exchange('login', program, loginMsMax)
     const holder = options.readOnly === true ? null : `process ${process.pid} on ${hostname()}`
     await session.request({ step: 'lock', values: [options.root ?? '/', holder] }, loginMsMax)
