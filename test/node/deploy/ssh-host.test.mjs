@@ -471,7 +471,7 @@ test('an inspection hashes only the current release, and again only after an edi
   assert.equal(await digest(), (await archive('# 2')).digest)
 })
 
-test('a host knows the version of its process, and the one that a revert would restore', linux, async (t) => {
+test('a host knows the version of its files and its process, and the one that a revert would restore', linux, async (t) => {
   const { connect, archive, write, path } = machine(t)
   const writePackage = (directory, version) => {
     write(`${directory}/package.json`, JSON.stringify({ name: 'odradek', version }))
@@ -487,11 +487,13 @@ test('a host knows the version of its process, and the one that a revert would r
     const { runningVersion, previousVersion } = await host.inspect()
     return [runningVersion, previousVersion]
   }
+  assert.equal((await host.inspect()).installedVersion, '0.6.0')
   await host.restart()
   assert.deepEqual(await versions(), ['0.6.0', null])
   await host.stage(release)
   await host.switchTo({ release, files: {} })
   assert.deepEqual(await versions(), ['0.6.0', '0.6.0'])
+  assert.equal((await host.inspect()).installedVersion, '0.9.0')
   await host.stop()
   assert.deepEqual([await versions(), await host.service()], [[null, '0.6.0'], { process: null, isEnabled: true }])
   await host.restart()

@@ -14,6 +14,7 @@ import { checkSettings } from './goal.ts'
 import { checkHost, editRemedy } from './host-checks.ts'
 import type { JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
+import { wouldRollBackToOldRelease } from './old-hosts.ts'
 import { supportOf } from '../hosts/packed-release.ts'
 import { type Findings, isNewer } from './plan.ts'
 import type { Survey } from './survey.ts'
@@ -44,8 +45,10 @@ export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: Journa
   checkDynamicSettings(check)
   if (support !== null && steps.some((it) => it.release !== null && it.action !== 'install')) await checkRelease(check, support)
   warnings.push(...historyWarnings(flags, plan, journal), ...restartWarnings(flags, plan))
-  if (journal.failure !== null && flags.rollback !== true)
-    warnings.push(`The last change failed, and "odradek deploy rollback" undoes it. ${journal.failure}`)
+  if (journal.failure !== null && flags.rollback !== true) {
+    const undo = wouldRollBackToOldRelease(journal) ? '' : ', and "odradek deploy rollback" undoes it'
+    warnings.push(`The last change failed${undo}. ${journal.failure}`)
+  }
   return { refusals: [...new Set(refusals)], warnings: [...new Set(warnings)] }
 }
 

@@ -18,6 +18,7 @@ import type { Goal } from './goal.ts'
 import { HostError, type HostFiles } from '../hosts/host.ts'
 import { changesMax, type Journal, type JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
+import { wouldRollBackToOldRelease } from './old-hosts.ts'
 import { manifestIn } from './plan.ts'
 import { checkUnedited, Roll } from './roll.ts'
 import type { Survey, SurveyedStep } from './survey.ts'
@@ -200,6 +201,7 @@ async function failureOf(
     return new CommandError(`${stopped}. Neither a node nor the cluster directory keeps the change, so it needs no rollback.`)
   }
   await journal.update({ failure })
-  const remedy = `Try again with "${deploymentLine(flags, 'deploy')}", or undo it with "${deploymentLine(flags, 'deploy rollback')}".`
+  const undo = wouldRollBackToOldRelease(journal.state) ? '' : `, or undo it with "${deploymentLine(flags, 'deploy rollback')}"`
+  const remedy = `Try again with "${deploymentLine(flags, 'deploy')}"${undo}.`
   return new CommandError(`${stopped}, and the cluster directory still holds the change. ${remedy}`)
 }

@@ -9,7 +9,7 @@ import { after } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { AclBinding } from '../../../admin/acl-bindings.ts'
 import { adminGroup } from '../../../admin/resources/admin-group.ts'
-import { isOldRelease } from '../../../admin/old-releases.ts'
+import { isOldRelease, type ReportedRelease } from '../../../admin/old-releases.ts'
 import { ownSupport, type Support, supportPath } from '../../../admin/release-support.ts'
 import { lossOf } from '../../../admin/loss/record-loss.ts'
 import type { ClusterDefaults } from '../../../admin/broker-settings.ts'
@@ -115,6 +115,8 @@ export class World {
   returnsDefaults = true
   returnsPreview = true
   returnsReleases = true
+  /** Running nodes that cluster.json lacks. */
+  readonly otherNodes = new Map<number, ReportedRelease>()
   acls: AclBinding[] = []
   overrides: ClusterDefaults['overrides'] = []
   onEvent: (event: string) => void = () => {}
@@ -261,6 +263,7 @@ export class World {
           files: it.files,
           journal: it.journal,
           release: it.release,
+          installedVersion: versionOf(it.release),
           runningVersion: versionOf(it.started?.release),
           previousVersion: versionOf(it.undo?.release),
           unconfirmed: unconfirmed(),
@@ -385,7 +388,8 @@ export class World {
       checkRelease: () => Promise.resolve(this.releaseObstacles),
       readReleases: () => {
         const up = this.machines.filter((it) => this.returnsReleases && this.isUp(it))
-        return Promise.resolve(new Map(up.map((it) => [this.machines.indexOf(it) + 1, isOld(it.started?.release) ? 'old' : 'supported'])))
+        const reports = up.map((it) => [this.machines.indexOf(it) + 1, isOld(it.started?.release) ? 'old' : 'supported'] as const)
+        return Promise.resolve(new Map([...reports, ...this.otherNodes]))
       },
       countLoss: (id, changes, layer) => {
         const brokers = id === null ? this.machines : [this.node(id)]

@@ -39,10 +39,55 @@ test('an old cluster is not rolled, also if it is half upgraded or does not repo
   const ways = /run a release before 0.8.0.*roll to 0.8.0 first, with the command of commit cd42720a9.*--all-at-once/
   await isRefused(await cluster(1, 2), { archive: next }, ways)
   const world = await cluster(1, 2, 3)
-  for (const flags of [{}, { dryRun: true }, { host: ['h1'] }, { host: ['h1', 'h2'], allAtOnce: true }, { skipReleaseCheck: true }])
+  for (const flags of [{}, { dryRun: true }, { host: ['h1'] }, { skipReleaseCheck: true }])
     await isRefused(world, { archive: next, ...flags }, ways)
   world.returnsReleases = false
   await isRefused(world, { archive: next }, ways)
+})
+
+test('a stop that leaves out an old node is refused, and names that node', async () => {
+  const world = await cluster(1, 2, 3)
+  const flags = { archive: next, allAtOnce: true }
+  const remedy = /run a release before 0.8.0.*commit cd42720a9.*leaves out h3, so let the run reach it, or stop it yourself\. Both/
+  await isRefused(world, { ...flags, host: ['h1', 'h2'] }, remedy)
+  world.node(3).isReachable = false
+  await isRefused(world, flags, remedy)
+  await isRefused(world, { archive: next }, /leaves out h3, .* and pass --all-at-once\./)
+  world.node(3).isReachable = true
+  await succeeds(world, flags)
+})
+
+test('an old node that cluster.json lacks stops the run', async () => {
+  const world = await cluster()
+  world.otherNodes.set(4, 'old')
+  for (const allAtOnce of [false, true]) await isRefused(world, { archive: next, allAtOnce }, /Node 4 runs a release before 0.8.0.*stop it/)
+  world.otherNodes.set(4, 'kafka')
+  await succeeds(world, { archive: next })
+})
+
+test('the last old node needs a stop if the cluster cannot spare it, as after an interrupted stop', async () => {
+  for (const downIds of [[1, 2], [1]]) {
+    const world = await cluster(...downIds, 3)
+    for (const id of downIds) world.node(id).started = null
+    await isRefused(world, { archive: next }, /h3 runs a release before 0.8.0.*: pass --all-at-once\./)
+    await isRefused(world, { archive: next, host: ['h1'] }, /h3 runs a release before 0.8.0.*: pass --all-at-once without --host\./)
+    await succeeds(world, { archive: next, allAtOnce: true })
+    assert.equal(releasesOf(world), '0.9.0,0.9.0,0.9.0')
+  }
+})
+
+test('each replacement of an old release warns of the stored data, and that there is no rollback', async () => {
+  const warning = /Warning: This run replaces a release before 0.8.0 on (.*), and there is no rollback.*upgrade.md#steps-for-stored-data/
+  const warnedHosts = async (world: World, flags: Partial<ApplyFlags>) => {
+    await succeeds(world, { archive: next, ...flags })
+    return warning.exec(world.output)?.[1]
+  }
+  assert.equal(await warnedHosts(await cluster(1, 2, 3), { allAtOnce: true }), 'h1, h2, h3')
+  assert.equal(await warnedHosts(await cluster(3), { host: ['h3'] }), 'h3')
+  assert.equal(await warnedHosts(await cluster(), {}), undefined)
+  const down = await cluster(1, 2, 3)
+  for (const it of down.machines) it.started = null
+  assert.equal(await warnedHosts(down, {}), 'h1, h2, h3')
 })
 
 test('a stop ends every old node before the first start, wherever the run is killed', async () => {
@@ -62,8 +107,11 @@ test('a node that fails after the stop does not return to its old release', asyn
   const world = await cluster(1, 2, 3)
   assert.equal(await world.apply({ archive: archive('0.9.0-crash'), allAtOnce: true }), 'failed')
   assert.match(world.output, /It keeps the new release/)
+  assert.match(world.output, /Try again with "odradek deploy[^"]*"\.$/)
+  assert.doesNotMatch(world.output, /deploy rollback/)
   assert.equal(releasesOf(world), '0.9.0-crash,0.9.0-crash,0.9.0-crash')
   await succeeds(world, { archive: next, allAtOnce: true })
+  assert.match(world.output, /Warning: The last change failed\. /)
 })
 
 test('a host that has missed the upgrade is replaced alone, or together with the others while it is down', async () => {

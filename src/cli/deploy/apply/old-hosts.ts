@@ -1,7 +1,17 @@
 // Gathers the facts of a run for `admin/old-releases.ts`, and words its findings.
-import { baseline, classifyRoll, type NodeEvidence, type Remedies, rollRefusal, unknownNodes } from '../../../admin/old-releases.ts'
+import {
+  baseline,
+  classifyRoll,
+  isOldRelease,
+  type NodeEvidence,
+  type Remedies,
+  rollRefusal,
+  type RollSituation,
+  unknownNodes,
+} from '../../../admin/old-releases.ts'
 import { assert } from '../../../base/assert.ts'
 import type { ApplyFlags } from './flags.ts'
+import type { JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 import type { Findings } from './plan.ts'
 import type { Survey, SurveyedStep } from './survey.ts'
@@ -14,11 +24,10 @@ export interface OldHosts extends Findings {
 export async function checkOldHosts(flags: ApplyFlags, plan: Survey, cluster: AppliedCluster): Promise<OldHosts> {
   const nodes = await evidenceOf(plan, cluster)
   const situation = classifyRoll({ nodes, acceptsStop: flags.allAtOnce === true })
-  const isReached = (name: string): boolean => plan.reached.some((it) => it.node.host === name)
   const remedies: Remedies = {
     tool: 'command',
-    stop: 'pass --all-at-once',
-    replace: (name) => (isReached(name) ? `upgrade it alone with --host ${name}` : 'stop it, or upgrade it by hand'),
+    stop: stopRemedy(flags, nodes, situation),
+    replace: (name) => replaceRemedy(flags, plan, name),
   }
   const refusal = rollRefusal(situation, remedies)
   const old = situation.kind === 'stop' ? situation.old : []
@@ -28,8 +37,42 @@ export async function checkOldHosts(flags: ApplyFlags, plan: Survey, cluster: Ap
   const warnings = unknown.map(
     (name) => `The release of ${name} is unknown. If it is before ${baseline.version}, keep that node stopped until a run has upgraded it.`,
   )
-  if (old.length > 0) warnings.push(`${old.join(', ')} stop before any node starts, and cannot return to their release with this command.`)
+  if (old.length > 0) warnings.push(`${old.join(', ')} stop before any node starts.`)
+  const replaced = plan.steps.filter((it) => stopped.includes(it) || replacesOldRelease(it)).map((it) => it.node.host)
+  if (replaced.length > 0)
+    warnings.push(
+      `This run replaces a release before ${baseline.version} on ${replaced.join(', ')}, and there is no rollback. ` +
+        'First take the steps in docs/operations/upgrade.md#steps-for-stored-data.',
+    )
   return { refusals: refusal === null ? [] : [refusal], warnings, stopped }
+}
+
+/** Only for advice, so the release's name is enough. The rollback itself reads the archive. */
+export function wouldRollBackToOldRelease({ changes }: JournalState): boolean {
+  return isOldRelease(changes.at(-1)?.undo.release?.name.replace(/^odradek-/, '') ?? '')
+}
+
+function replacesOldRelease({ action, release, state }: SurveyedStep): boolean {
+  return action !== 'install' && release !== null && isOldRelease(state.installedVersion ?? '')
+}
+
+/** A run stops only the nodes that it starts again. */
+function stopRemedy(flags: ApplyFlags, nodes: readonly NodeEvidence[], situation: RollSituation): string {
+  const old = situation.kind === 'old-cluster' ? situation.old : []
+  const outside = nodes.filter((it) => old.includes(it.name) && !it.isStarted).map((it) => it.name)
+  if (outside.length === 0) return 'pass --all-at-once'
+  const them = outside.length === 1 ? 'it' : 'them'
+  const remedy = `this run leaves out ${outside.join(', ')}, so let the run reach ${them}, or stop ${them} yourself`
+  return flags.allAtOnce === true ? remedy : `${remedy}, and pass --all-at-once`
+}
+
+function replaceRemedy(flags: ApplyFlags, { reached, view }: Survey, name: string): string {
+  const step = reached.find((it) => it.node.host === name)
+  if (step === undefined) return 'let the run reach it, stop it, or upgrade it by hand'
+  // A stopped node may not start beside the old one, so waiting would not make the old one safe to stop.
+  const isNeeded = view === null || (view.stopObstacles(step.node.id).length > 0 && reached.some((it) => it.action === 'start'))
+  if (!isNeeded) return `upgrade it alone with --host ${name}`
+  return `upgrade with a stop, because too few nodes run for a roll: pass --all-at-once${flags.host === undefined ? '' : ' without --host'}`
 }
 
 async function evidenceOf({ goal, view, steps, reached }: Survey, cluster: AppliedCluster): Promise<readonly NodeEvidence[]> {

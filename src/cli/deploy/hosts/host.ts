@@ -58,6 +58,8 @@ export interface HostState extends ServiceState {
   readonly files: HostFiles
   /** The release of the next start. Null if there is none, or if npm installed the program. */
   readonly release: Release | null
+  /** The version in the files of the next start, also if npm installed them. Null if that is unknown. */
+  readonly installedVersion: string | null
   /** The version in the files that the process started from. Null if there is no process, or if that is unknown. */
   readonly runningVersion: string | null
   /** The version that `revert` restores. Null without an unconfirmed change, or if that is unknown. */

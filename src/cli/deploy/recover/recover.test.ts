@@ -110,7 +110,7 @@ class Site {
     const it = this.at(name)
     if (!it.hasSsh) throw new HostError(name, 'unreachable', 'no route.')
     const service = () => ({ process: it.runs ? { id: '1', settings: null, hasCurrentRelease: true } : null, isEnabled: true })
-    const versions = { runningVersion: null, previousVersion: null }
+    const versions = { installedVersion: null, runningVersion: null, previousVersion: null }
     const fixed = { ...versions, release, mayBeRecovering: false, hasSystemd: true, hasUnit: true, startCommand: null, unconfirmed: null }
     return {
       name,

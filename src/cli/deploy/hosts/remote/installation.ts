@@ -71,6 +71,7 @@ export class Installation implements Steps {
       ...service,
       files: this.files(withKeys),
       release: this.release(),
+      installedVersion: programVersion(this.programOf({ unit: this.unit() ?? '', target: this.releases.current() })),
       runningVersion: this.runningVersion(),
       previousVersion: undo && programVersion(this.programOf(undo)),
       mayBeRecovering: record?.id !== service.process?.id || record?.followsStop !== true,
