@@ -93,7 +93,7 @@ export class Guard {
     if (set.spec.replicas === 0) return this.stopStatus()
     const { generation = set.metadata.generation, obstacles = [] } = this.checked ?? {}
     if (generation !== set.metadata.generation) return pending('Checking the update.')
-    if (obstacles.length > 0) return pending(`The update is paused. ${obstacles.join(' ')} To update a pod anyway, delete it with kubectl.`)
+    if (obstacles.length > 0) return pending(`The update is paused. ${obstacles.join(' ')}`)
 
     const pods = new Map((await this.listPods()).map((it) => [it.metadata.name, it]))
     const step = planStep(

@@ -177,8 +177,13 @@ test('a new typo, invalid value or contradiction is a problem, but an old one or
   assert.equal(found({ REMOTE_LOG_STORAGE_SYSTEM_ENABLE: 'true', ODRADEK_REMOTE_STORAGE_URL: null }), '')
 })
 
-/** The guard's message for pods with these tags. A pod with the tag `next` is updated, and `down` ones have no process. */
-async function updateFrom({ world, admin }: Awaited<ReturnType<typeof start>>, tags: readonly string[], down: readonly number[] = []) {
+/** The guard's message for pods with these tags. A pod with the tag `next` is updated, and `down` ones have the status `failing`. */
+async function updateFrom(
+  { world, admin }: Awaited<ReturnType<typeof start>>,
+  tags: readonly string[],
+  down: readonly number[] = [],
+  failing: object = {},
+) {
   const statefulsets = {
     metadata: { annotations: { 'odradek.io/render': 'a' } },
     spec: { replicas: tags.length, template: { spec: { containers: [pod()] } } },
@@ -187,7 +192,7 @@ async function updateFrom({ world, admin }: Awaited<ReturnType<typeof start>>, t
   const items = tags.map((tag, id) => ({
     metadata: { name: `shop-${id}`, labels: { 'controller-revision-hash': tag } },
     spec: { containers: [pod({}, `registry:5000/odradek:${tag}`)] },
-    status: down.includes(id) ? {} : { conditions: [{ type: 'Ready', status: 'True' }] },
+    status: down.includes(id) ? failing : { conditions: [{ type: 'Ready', status: 'True' }] },
   }))
   const { api, writes } = fakeApi({ statefulsets, pods: { items } })
   const guard = new Guard(api, world.clock, 'shop', 'a')
@@ -211,6 +216,20 @@ test('the guard replaces no pod beside one of an old release, except that pod it
   assert.equal(await updateFrom(running, ['0.7.0', '0.8.0', '0.8.0'], [0]), 'Replacing shop-0.')
   assert.match(await updateFrom(running, ['latest', 'latest', '0.8.0']), /paused. The guard cannot read the release of shop-0\./)
   assert.equal(await updateFrom(running, ['latest', 'latest', 'latest'], [2]), 'Replacing shop-2.')
+})
+
+test('the guard does not offer to delete a pod beside old ones', async () => {
+  const running = await start()
+  assert.match(await updateFrom(running, ['0.7.0', '0.7.0', '0.7.0']), /paused. .*#from-an-older-release\.$/)
+  assert.match(await updateFrom(running, ['latest', 'latest', '0.8.0']), /paused. .* To update a pod anyway, delete it with kubectl\.$/)
+})
+
+test('an old pod that runs counts, although it is not ready', async () => {
+  const running = await start()
+  for (const started of [false, true]) {
+    const unready = { containerStatuses: [{ name: 'odradek', restartCount: 0, started, state: { running: {} } }] }
+    assert.match(await updateFrom(running, ['0.8.0', '0.8.0', '0.7.0'], [2], unready), /paused. shop-2 runs a release before 0.8.0/)
+  }
 })
 
 test('a change of image waits while the cluster uses a key that the image lacks, and an outage does not block a repair', async (t) => {

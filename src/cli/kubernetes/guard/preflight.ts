@@ -36,11 +36,20 @@ export class Preflight {
     this.note = note
   }
 
-  /** Returns the reasons to hold the update. @throws KubernetesError */
+  /** Returns the reasons to hold the update, and their remedies. @throws KubernetesError */
   async run(client: AdminClient, update: Update): Promise<string[]> {
-    const { target, outdated, readyPods, isRollback } = update
-    const problems = [...(await this.releaseProblems(client, update)), ...(isRollback ? [] : newProblems(target, outdated))]
-    if (problems.length > 0 || readyPods === 'none') return problems
+    const { refusal, unknown } = await checkReleases(client, update)
+    const invalid = update.isRollback ? [] : newProblems(update.target, update.outdated)
+    // A deleted pod would start beside the old ones, so this refusal has only its own remedies.
+    if (refusal !== null) return [refusal, ...invalid]
+    const problems = [...this.unknownReleaseProblems(unknown, update), ...invalid]
+    if (problems.length === 0 && update.readyPods !== 'none') problems.push(...(await this.prepareCluster(client, update)))
+    return problems.length === 0 ? [] : [...problems, 'To update a pod anyway, delete it with kubectl.']
+  }
+
+  /** Checks the image against the cluster, and protects the records. Returns the problems. */
+  private async prepareCluster(client: AdminClient, { target, outdated, readyPods }: Update): Promise<string[]> {
+    const problems: string[] = []
     const status = (await this.api.get<{ readonly data?: Status }>(this.statusPath))?.data ?? {}
     const onError = (task: string) => (error: unknown) => {
       if (!(error instanceof AdminError)) throw error
@@ -58,11 +67,7 @@ export class Preflight {
     return problems
   }
 
-  /** Also runs if the image's name stays, because a tag can move to another release. */
-  private async releaseProblems(client: AdminClient, { pods, readyPods }: Update): Promise<string[]> {
-    if (!pods.some((it) => it.isOutdated) || !pods.some((it) => it.isRunning)) return []
-    const { refusal, unknown } = checkOldPods(pods, await readReportedReleases(client))
-    if (refusal !== null) return [refusal]
+  private unknownReleaseProblems(unknown: readonly string[], { readyPods }: Update): string[] {
     if (unknown.length === 0) return []
     const message = `The guard cannot read the release of ${unknown.join(', ')}.`
     // With a failing pod, the update may be the repair.
@@ -110,4 +115,10 @@ export class Preflight {
       this.note(value === undefined ? `Removed the cluster-wide ${name}.` : `Set ${name}=${value} cluster-wide until all pods have it.`)
     if (wanted.size === 0) await this.api.patch(this.statusPath, { data: { temporarySettings: null } })
   }
+}
+
+/** Also runs if the image's name stays, because a tag can move to another release. */
+async function checkReleases(client: AdminClient, { pods }: Update): Promise<ReturnType<typeof checkOldPods>> {
+  if (!pods.some((it) => it.isOutdated) || !pods.some((it) => it.isRunning)) return { refusal: null, unknown: [] }
+  return checkOldPods(pods, await readReportedReleases(client))
 }
