@@ -159,6 +159,10 @@ test('a change that a broker ignores is reported', () => {
   )
   assert.equal(textOf({ first }, change('1', { 'log.retention.ms': 7 })), '')
   assert.match(textOf({}, change('', { 'num.io.threads': 7 })), /^no-effect .* accepted for compatibility/)
+  assert.equal(
+    textOf({}, change('', { 'odradek.queue.timers.enable': 'false' })),
+    'no-effect broker : odradek.queue.timers.enable has no effect in this release, but brokers of an earlier release may still obey it.',
+  )
   assert.equal(textOf({}, change('', { 'num.io.threads': undefined })), '')
   assert.equal(textOf({}, change('', { 'vendor.feature': 7 }), change('t', { 'num.io.threads': 7 })), '')
 })

@@ -223,7 +223,11 @@ function ineffective({ changes, brokers }: SettingFacts): SettingFinding[] {
         const overriding = resource.name === '' ? [...brokers].filter(([, it]) => it.dynamicBroker.has(name)) : []
         const messages = overriding.map(([id]) => `Broker ${id} has its own ${name}, and keeps it.`)
         if (operation !== 'delete' && brokerKey(name)?.acted === false)
-          messages.push(`${name} is accepted for compatibility with Kafka, but has no effect.`)
+          messages.push(
+            name.startsWith('odradek.')
+              ? `${name} has no effect in this release, but brokers of an earlier release may still obey it.`
+              : `${name} is accepted for compatibility with Kafka, but has no effect.`,
+          )
         return messages.map((message): SettingFinding => ({ kind: 'no-effect', resource, message }))
       }),
     )

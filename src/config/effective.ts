@@ -54,7 +54,8 @@ export interface DescribedConfig {
 /** The description of a key, for DescribeConfigs and the reference page. */
 export function documentationOf(key: ConfigKey | undefined): string {
   if (key === undefined) return ''
-  return key.acted ? key.doc : 'Accepted for compatibility with Kafka; has no effect.'
+  if (key.acted) return key.doc
+  return `Accepted for compatibility with ${key.name.startsWith('odradek.') ? 'earlier releases' : 'Kafka'}; has no effect.`
 }
 
 /** Describes a topic's configs, following ConfigHelper.createTopicConfigEntry. */
