@@ -26,7 +26,8 @@ image:
 controllers: 3
 # All pods. Those after the controllers are only brokers. The default is the number of controllers.
 replicas: null
-# Stops all pods, and keeps their volumes. The guard is ready when the last pod is gone. An upgrade from a release before 0.8.0 needs this.
+# Stops all pods, and keeps their volumes. An upgrade from a release before 0.8.0 needs this.
+# With this release's image, the guard is ready when the last pod is gone. With image.tag=0.8.0 it does not wait, so check that no pod is left.
 stopped: false
 # The default is derived from the namespace, the name and the number of controllers.
 # Set it if clusters with the same names mirror each other or share a bucket.

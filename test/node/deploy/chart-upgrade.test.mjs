@@ -86,6 +86,7 @@ for (const version of runsAllVariants ? versions : [])
           assert.ok(name in before, name)
 
         if (needsStop) {
+          await assert.rejects(upgrade(namespace, flag, values), /a release before 0.8.0.*stopped=true/)
           await upgrade(namespace, flag, values, '--set=stopped=true')
           await awaitPods(namespace, 0)
           await upgrade(namespace, flag, values, '--set=stopped=false')

@@ -81,7 +81,8 @@ if (runsAllVariants)
         { namespace: 'unset', durability: '', interval: undefined },
       ]) {
         await helm(['install', 'odradek', releasedChart(release070), '-n', namespace, '--create-namespace', '--values=-'], { durability })
-        await helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, '--values=-'], { durability: '' })
+        for (const stopped of [true, false])
+          await helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, '--values=-'], { durability: '', stopped })
         const statefulSet = JSON.parse(await kubectl(['get', 'sts/odradek', '-n', namespace, '-o', 'json']))
         assert.deepEqual([intervalOf(statefulSet), variableOf(statefulSet, 'KAFKA_ODRADEK_DURABILITY_DEFAULT')], [interval, 'fsync'])
       }

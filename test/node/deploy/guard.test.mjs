@@ -245,11 +245,12 @@ void test(
   async (t) => {
     const plane = await startControlPlane(t, { apiServerFlags: { 'authorization-mode': 'RBAC' } })
     const { kubectl, helm } = plane
-    const upgrade = (chart, values) => helm(['upgrade', '--install', 'odradek', chart, '--values=-'], values)
+    const upgrade = (chart, values, ...flags) => helm(['upgrade', '--install', 'odradek', chart, '--values=-', ...flags], values)
     const list = async (kind) => JSON.parse(await kubectl(['get', kind, '-l', 'app.kubernetes.io/name=odradek', '-o', 'json'])).items
     const uidsOf = async (kind) => (await list(kind)).map((it) => it.metadata.uid)
     const awaitPods = () => eventually('all pods exist', async () => (await list('pods')).length === 3)
-    await upgrade(releasedChart(releases['0.7.0']), {})
+    const oldChart = releasedChart(releases['0.7.0'])
+    await upgrade(oldChart, {})
     await awaitPods()
     const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
     for (const id of [0, 1, 2]) await kubectl(['patch', 'pod', `odradek-${id}`, '--subresource=status', '-p', JSON.stringify({ status })])
@@ -271,10 +272,22 @@ void test(
       return guard
     }
 
+    const ways = /odradek runs \S+, a release before 0.8.0.*chart of commit cd42720a9.*stopped=true/
+    await assert.rejects(upgrade(chartDirectory, {}), ways)
+    await upgrade(chartDirectory, { stopped: true }, '--dry-run=server')
+    // A single pod has no other node beside it, unless the upgrade adds one.
+    const single = ['--namespace=single', '--create-namespace', '--set=controllers=1']
+    await upgrade(oldChart, { image: { registry: 'registry:5000', tag: 'v0.7.0@sha256:1' } }, ...single)
+    await assert.rejects(upgrade(chartDirectory, { replicas: 2 }, ...single), ways)
+    await upgrade(chartDirectory, {}, ...single)
+
+    // Helm now sees no old tag, like Argo CD, which has no lookup. The pods keep their image.
+    await upgrade(oldChart, { image: { tag: 'stable' } })
     await upgrade(chartDirectory, {})
     const refusing = await startGuard()
     await eventually('the guard refuses', () => refusing.log.includes('paused'))
     assert.match(refusing.log, /odradek-0, odradek-1, odradek-2 run a release before 0.8.0.*commit cd42720a9.*stopped=true/)
+    assert.doesNotMatch(refusing.log, /To update a pod anyway/)
     assert.deepEqual(await uidsOf('pods'), pods)
 
     await upgrade(chartDirectory, { stopped: true })

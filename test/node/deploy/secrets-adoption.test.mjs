@@ -42,14 +42,18 @@ async function adoptsSecrets(t) {
 
   await t.test('survive an upgrade, a rollback and a new name', async () => {
     const helm = (args, values) => withSecretsJob(controlPlane, 'default', controlPlane.helm(args, values))
+    const upgradeWithStop = async (...flags) => {
+      for (const stopped of [true, false])
+        await helm(['upgrade', 'odradek', chartDirectory, '--reuse-values', `--set=stopped=${stopped}`, ...flags])
+    }
     await helm(['install', 'odradek', oldChart, '--values=-'], securedValues)
     const before = await stored('default')
-    await helm(['upgrade', 'odradek', chartDirectory, '--reuse-values'])
+    await upgradeWithStop()
     assert.deepEqual(await stored('default'), before)
     await helm(['rollback', 'odradek', '1'])
     assert.deepEqual(await stored('default'), before)
 
-    await helm(['upgrade', 'odradek', chartDirectory, '--reuse-values', '--set=tls.extraNames={new.example.com}'])
+    await upgradeWithStop('--set=tls.extraNames={new.example.com}')
     const [tls, ...others] = await stored('default')
     assert.deepEqual(others, before.slice(1))
     const certificate = new X509Certificate(contentOf(tls, 'tls-combined.pem'))

@@ -58,6 +58,12 @@
 {{- if ne (get $running "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP" | hasSuffix "CONTROLLER:SSL") $.Values.tls.enabled -}}
 {{- fail "A rolling update cannot change tls.enabled. Uninstall the release and install it again; the volumes are kept." -}}
 {{- end -}}
+{{- /* The guard only pauses, so an eviction or an added pod would start this release beside the old one. */ -}}
+{{- $image := (first .spec.template.spec.containers).image -}}
+{{- $pods := max .spec.replicas (dig "status" "replicas" 0 .) -}}
+{{- if and (regexMatch `^[^@]*:v?0\.[0-7]([^\d/:@][^/:@]*)?(@|$)` $image) (gt $pods 0) (gt (max $pods $replicas) 1) (not $.Values.stopped) -}}
+{{- fail (printf "%s runs %s, a release before 0.8.0, which cannot share a cluster with this one. Either roll to 0.8.0 first, with the chart of commit cd42720a9, or upgrade with a stop: set the value stopped=true, and then stopped=false. Both need the steps in docs/operations/upgrade.md#from-an-older-release." $name $image) -}}
+{{- end -}}
 {{- $status := (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-guard" $name)).data | default dict -}}
 {{- if and (lt $replicas (int .spec.replicas)) (include "odradek.hasGuard" $) -}}
 {{- if gt (sub (now | unixEpoch) $status.checkedAt) (include "odradek.countMaxAgeSeconds" $ | int64) -}}
