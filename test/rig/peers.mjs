@@ -511,8 +511,6 @@ export function postgresProgram(name) {
   return versions.map((version) => join(debian, version, 'bin', name)).find((path) => existsSync(path)) ?? onPath(name)
 }
 
-export const wineBinary = '/usr/lib/wine/wine64'
-
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
   kafka28: () => (kafka28JarsComplete() ? undefined : `needs the jars of Apache Kafka 2.8; ${FETCH}`),
@@ -579,10 +577,7 @@ const missing = {
     const isInstalled = onPath('patchelf') !== undefined && succeeds('python3', '-c', 'import pip')
     return isInstalled ? undefined : 'needs patchelf and pip (Debian: apt-get install patchelf python3-pip)'
   },
-  wine() {
-    const isInstalled = existsSync(wineBinary) && onPath('ld') !== undefined && onPath('micromamba') !== undefined
-    return isInstalled ? undefined : 'needs micromamba, Wine and ld (Debian: apt-get install --no-install-recommends wine wine64 binutils)'
-  },
+  wine: () => (process.getuid?.() === 0 ? undefined : 'needs root, to give Wine its own /usr'),
   prometheus() {
     const isInstalled = onPath('prometheus') !== undefined && onPath('promtool') !== undefined
     return isInstalled ? undefined : 'needs Prometheus and promtool (Debian: apt-get install --no-install-recommends prometheus)'

@@ -32,7 +32,7 @@ test('Linux x64 with musl', { skip: without('apt', 'musl') }, async (t) => {
 })
 
 if (runsAllVariants) {
-  test('Windows x64, emulated by Wine', { skip: without('wine') }, async (t) => {
+  test('Windows x64, emulated by Wine', { skip: without('apt', 'wine') }, async (t) => {
     const project = new InstalledProject(windows)
     await testLibraries(t, project, 'win32-x64-msvc')
     await tour(t, project)
