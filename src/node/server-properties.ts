@@ -126,12 +126,12 @@ export function withHostName(config: ServerConfig, name: string): ServerConfig {
   }
 }
 
-/** Logs all Kafka properties that have no effect in one line, and every other warning in its own line. */
+/** Logs all properties that have no effect in one line, and every other warning in its own line. */
 function warn(source: string, warnings: readonly PlacedProblem[], log: Log): void {
   const unused = warnings.filter((it) => it.reason === 'no-effect')
   if (unused.length > 0) {
     const names = unused.map((it) => (it.line === 0 ? it.name : `${it.name} (line ${it.line})`)).join(', ')
-    log.write('warn', 'properties-without-effect', `${source}: these Kafka properties have no effect in Odradek: ${printable(names)}.`)
+    log.write('warn', 'properties-without-effect', `${source}: these properties have no effect in Odradek: ${printable(names)}.`)
   }
   for (const it of warnings.filter((warning) => warning.reason !== 'no-effect').sort((a, b) => a.line - b.line)) {
     log.write('warn', 'property-warning', `${describeProblem(it)}${it.message.endsWith('?') ? '' : '.'}`)
