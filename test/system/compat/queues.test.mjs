@@ -251,7 +251,7 @@ describe('on Kafka', { skip: without('java') }, () => {
     assert.equal(status, 0, stderr)
     assert.match(stderr, /does not support odradek.share.retry.backoff.ms/)
     assert.match(stderr, /single jobs cannot be delayed/)
-    assert.match((await cli.run('queue pause mail')).stderr, /A pause needs Odradek 0\.6\.0 or later/)
+    assert.match((await cli.run('queue pause mail')).stderr, /A pause needs Odradek on every node/)
     assert.equal((await cli.json('queue describe mail')).paused, false)
     await client.send('mail', { value: 'bad' })
     client.work('mail', { onError() {} }, () => Promise.reject(new RejectJob()))
