@@ -17,8 +17,13 @@ import { javaModule, nodeModule, waitingCommand } from './testcontainers.mjs'
 const skip = without('buildah')
 const { storage, flags, env, buildah } = imageStore()
 
-/** Follows child processes from `pid` to the one that has none. A chroot has no init process that would end the node with its shell. */
+/**
+ * Follows child processes from `pid` to the node, which can have children of its own. A chroot has no init process that would end the node
+ * with its shell.
+ */
 function innermost(pid) {
+  const [program, , command] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')
+  if (program === 'node' && command === 'server') return Number(pid)
   const children = readdirSync(`/proc/${pid}/task`).map((task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'))
   const [child] = children.join(' ').match(/\d+/) ?? []
   return child === undefined ? Number(pid) : innermost(child)

@@ -40,13 +40,15 @@ const killed = new Error('killed')
 
 export function archive(version: string, support: Support = ownSupport): string {
   const name = `odradek-${version}`
-  mkdirSync(join(root, name, 'bin'), { recursive: true })
-  writeFileSync(join(root, name, 'bin/odradek'), version)
-  writeFileSync(join(root, name, 'package.json'), JSON.stringify({ version }))
-  mkdirSync(dirname(join(root, name, supportPath)), { recursive: true })
-  writeFileSync(join(root, name, supportPath), JSON.stringify(support))
-  execFileSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd: root })
-  return join(root, `${name}.tar.gz`)
+  // Test files share a process, and may give one version different contents.
+  const cwd = mkdtempSync(join(root, 'archive-'))
+  mkdirSync(join(cwd, name, 'bin'), { recursive: true })
+  writeFileSync(join(cwd, name, 'bin/odradek'), version)
+  writeFileSync(join(cwd, name, 'package.json'), JSON.stringify({ version }))
+  mkdirSync(dirname(join(cwd, name, supportPath)), { recursive: true })
+  writeFileSync(join(cwd, name, supportPath), JSON.stringify(support))
+  execFileSync('tar', ['-czf', `${name}.tar.gz`, name], { cwd })
+  return join(cwd, `${name}.tar.gz`)
 }
 
 const versionOf = (release?: Release | null): string | null => release?.name.replace('odradek-', '') ?? null
