@@ -74,7 +74,7 @@ test('an endless loop and an endless wait are kills', (t) => {
     "test('spin', () => { while (!rules.isReady); })",
     "test('wait', () => new Promise<void>((resolve) => rules.notify(resolve)))",
   ]
-  assert.match(repository(t, source, tests).mutate(0, '--all'), /5 mutants, 5 killed/)
+  assert.match(repository(t, source, tests).mutate(0, '--all'), /7 mutants, 7 killed/)
 })
 
 for (const [place, state] of [
