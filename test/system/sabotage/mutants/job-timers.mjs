@@ -31,6 +31,7 @@ export const jobTimerMutants = [
   },
   {
     name: 'a mover releases jobs without heartbeats',
+    history: 'A mover that its coordinator has replaced keeps releasing jobs',
     rule: 'Q-12',
     edits: [{ file: 'broker/timers/timer-gate.ts', find: 'mono - this.heartbeatAt > heartbeatAgeMsMax', replace: 'false' }],
     detectors: [{ test: 'broker/timers/timer-gate.test.ts' }],
