@@ -108,13 +108,22 @@ test('an unclean restart removes a replica from the ELR and the ISR, even as the
   assert.deepEqual(lastKnown(controller), [3, 2])
 })
 
+/** Without the claim, a durable topic is treated like any other. */
+function flushClaimOf(controller: TestController, broker: number) {
+  return { incarnationIds: [controller.image.brokers.byId(broker)?.incarnationId ?? ''], unflushedTopicIds: [] }
+}
+
 test('a replica of a durable topic is not eligible after a power loss', () => {
   const controller = cluster({ durable: true })
-  dies(controller, 1, 2)
-  returnsAfterPowerLoss(controller, 3)
+  const returnsWithClaim = (broker: number): void => {
+    controller.register(broker, { flushClaim: flushClaimOf(controller, broker) })
+    controller.heartbeat(broker)
+  }
+  dies(controller, 1, 2, 3)
+  returnsWithClaim(3)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2} (1,2,3)')
   dies(controller, 3)
-  returnsAfterPowerLoss(controller, 2)
+  returnsWithClaim(2)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] (1,2,3)')
 })
 
@@ -122,7 +131,7 @@ test('a replica of a durable topic leaves the ELR if its directory was replaced'
   const controller = cluster({ durable: true })
   dies(controller, 1, 2, 3)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2,3} (1,2,3)')
-  controller.register(3, { dirs: [directory(3, 7)] })
+  controller.register(3, { dirs: [directory(3, 7)], flushClaim: flushClaimOf(controller, 3) })
   controller.heartbeat(3)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'the flushed data is not in the new directory')
   assert.deepEqual(controller.partition('t').lastIsr, { complete: [2], presumed: [1], isInDoubt: false })
