@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { classifyRoll, isOldRelease, type NodeEvidence, type Remedies, rollRefusal, unknownNodes } from './old-releases.ts'
+import {
+  classifyRoll,
+  isOldRelease,
+  type NodeEvidence,
+  nodeUpgradeOrder,
+  oldTargetRefusal,
+  type Remedies,
+  rollRefusal,
+  unknownNodes,
+} from './old-releases.ts'
 
 const remedies: Remedies = { tool: 'command', stop: 'STOP', replace: (name) => `REPLACE ${name}` }
 
@@ -66,4 +75,9 @@ test('a node without evidence is unknown only if another one starts beside it', 
 test('a version is old by its first two numbers', () => {
   const versions = ['0.1.0', '0.7', '0.7.9-rc1', '0.8.0', '0.10.0', '0.70.0', '1.0.0', '10.7.0']
   assert.deepEqual(versions.filter(isOldRelease), ['0.1.0', '0.7', '0.7.9-rc1'])
+})
+
+test('the refusals of an old target and of an old Node lead to 0.8.0', () => {
+  assert.match(oldTargetRefusal('0.7.0'), /^Odradek 0\.7\.0 is too old.*return to 0\.8\.0 \(commit cd42720a9\)/)
+  assert.match(nodeUpgradeOrder, /^Odradek 0\.8\.0 comes before Node.*upgrade\.md#upgrade-node/)
 })

@@ -72,9 +72,12 @@ export function oldTargetRefusal(version: string): string {
 /** A node's own word counts most, because its files may have changed since its start, and a tag can be anything. */
 function releaseOf({ reported, isDown, installed }: NodeEvidence): ReportedRelease | 'down' | 'unknown' {
   if (reported !== null) return reported
+  // Stryker disable next-line StringLiteral: callers only look for 'old' and 'unknown'
   if (isDown) return 'down'
   if (installed === null) return 'unknown'
-  return isOldRelease(installed) ? 'old' : 'supported'
+  if (isOldRelease(installed)) return 'old'
+  // Stryker disable next-line StringLiteral: callers only look for 'old' and 'unknown'
+  return 'supported'
 }
 
 export function classifyRoll({ nodes, acceptsStop }: RollFacts): RollSituation {
@@ -110,6 +113,7 @@ export function rollRefusal(situation: RollSituation, { tool, stop, replace }: R
         `${situation.old.join(', ')} run ${problem}. Either roll to ${baseline.version} first, with the ${tool} of commit ${baseline.commit}, ` +
         `or upgrade with a stop: ${stop}. Both need the steps in docs/operations/upgrade.md#from-an-older-release.`
       )
+    // Stryker disable next-line ConditionalExpression: the types rule this case out
     default:
       return unreachable(situation)
   }
