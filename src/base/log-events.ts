@@ -184,6 +184,7 @@ export const logEvents = {
       'In the container image, a log directory lies on no named volume. Its records can be deleted with the container.',
     'log-directory-formatted': 'An empty directory was formatted at start-up. If it should hold data, check its mount.',
     'log-directory-locked': 'An embedded node waits for another process to release a log directory.',
+    'log-directory-readable': 'Other local accounts can read a log directory, and the node cannot change its mode.',
     'log-directory-failed': 'A log directory went offline. See [a failed disk](../operations/recovery.md#a-failed-disk).',
     'log-directory-offline': 'The broker starts without a log directory that it cannot use.',
     'log-directory-full': 'A log directory refuses records. See [a full disk](../operations/recovery.md#a-full-disk).',

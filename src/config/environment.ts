@@ -91,11 +91,9 @@ export function replacesSingleNode(key: string): boolean {
   return /^(process\.roles$|(node|broker)\.id$|listeners$|(controller\.(quorum|listener)|zookeeper|listener|sasl|ssl)\.)/.test(key)
 }
 
-/** The properties of the image's default node, without those that the variables set. The image has its own rule for the log directory. */
-export function singleNodeProperties(variables: readonly VariableEntry[], isInImage: boolean): readonly string[] {
-  const names = variables.map(({ name }) => (name === 'log.dir' ? 'log.dirs' : name))
-  const defaults = isInImage ? singleNodeDefaults : [...singleNodeDefaults, 'log.dirs=/tmp/kraft-combined-logs']
-  return defaults.filter((it) => !names.some((name) => it.startsWith(`${name}=`)))
+/** The properties of the default node, without those that the variables set. */
+export function singleNodeProperties(variables: readonly VariableEntry[]): readonly string[] {
+  return singleNodeDefaults.filter((it) => !variables.some(({ name }) => it.startsWith(`${name}=`)))
 }
 
 /** The internal topics of a cluster that has one broker. */

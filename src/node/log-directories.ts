@@ -7,7 +7,7 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
 import { readOnlyAdvice } from './failures.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
 
-const lockName = '.lock'
+export const lockName = '.lock'
 
 /** All data directories of a node, without duplicates, starting with the metadata log directory. */
 export function directoriesOf(config: Pick<ServerConfig, 'logDirs' | 'metadataLogDir'>): readonly string[] {

@@ -27,6 +27,7 @@ import type { Scraper } from './metrics/scraper.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
 import { createBroker } from './parts.ts'
 import { checkPrivateInterfaces } from './private-interfaces/check-private-interfaces.ts'
+import { closeLogDirectories } from './private-logs.ts'
 import { shutdownStallMsMax, watchShutdown } from './shutdown-watch.ts'
 import { logStart } from './start-log.ts'
 import { isDevNode, maybeConnectToSupervisor } from './supervisor-channel.ts'
@@ -137,6 +138,7 @@ export class NodeRun {
     }
     const identities = this.checkStorage()
     if (ports.busyFiles === null) this.lockDirectories()
+    closeLogDirectories([...identities.keys()], ports.log)
     collectPeriodically(ports.clock, () => largeFrames.hasUncounted)
     // Start both concurrently. The broker waits for the cluster metadata anyway.
     const starting = [this.startController(identities), this.startBroker(resourcesPath)]

@@ -68,10 +68,7 @@ export function readServerConfig(
   jaasFile: JaasFileSource | null,
   source = path ?? environmentName,
 ): ServerConfigReading {
-  const over = overrides.map((text): PropertyEntry => {
-    const at = text.indexOf('=')
-    return { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim(), line: 0 }
-  })
+  const over = overrides.map(entryOfOverride)
   const file = path === null ? { entries: [], problems: [], warnings: [] } : readPropertiesFile(path, brokerKey)
   const hasListeners = [...file.entries, ...variables].some((it) => it.name === 'listeners')
   const fromEnv = [...variables, ...(hasListeners ? [] : impliedListeners(variables))].filter(
@@ -95,6 +92,12 @@ export function readServerConfig(
     problems: withoutMisplacedSecrets(brokerKey, file.entries, problems).map(placed),
     warnings: withoutMisplacedSecrets(brokerKey, file.entries, [...file.warnings.filter(applies), ...parsed.warnings]).map(placed),
   }
+}
+
+/** `text` is `name=value`. */
+export function entryOfOverride(text: string): PropertyEntry {
+  const at = text.indexOf('=')
+  return { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim(), line: 0 }
 }
 
 function withContainerLimit(entries: readonly PropertyEntry[]): readonly PropertyEntry[] {

@@ -8,6 +8,7 @@ import type { Log } from '../base/ports.ts'
 import { type Environment, logLevelOfEnvironment, propertiesOfEnvironment } from '../config/environment.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { type ServerArguments, sourcesOf } from './server-sources.ts'
+import { skipOnWindows } from './system/platform-fixture.test.ts'
 
 const broker = {
   KAFKA_PROCESS_ROLES: 'broker',
@@ -17,13 +18,13 @@ const broker = {
   KAFKA_LOG_DIRS: 'data',
 }
 
-function load(given: Partial<ServerArguments>, environment: Environment) {
+function load(given: Partial<ServerArguments>, environment: Environment, files: readonly string[] = []) {
   const lines: string[] = []
   const log: Log = { write: (_level, _event, message) => void lines.push(message) }
   const { path, variables, overrides } = sourcesOf(
     { file: undefined, fromEnv: false, overrides: [], ...given },
     environment,
-    () => false,
+    (it) => files.includes(it),
     log,
   )
   return { config: loadServerConfig(path, overrides, log, variables), lines }
@@ -115,6 +116,52 @@ test('variables adjust the single node, unless they place it in a cluster or sec
   ])
     assert.throws(() => configOf(environment), /process\.roles is required/)
   assert.throws(() => load({}, { KAFKA_NUM_PARTITIONS: '3' }), { exitCode: 64 })
+})
+
+const boundBy = (given: Partial<ServerArguments>, environment: Environment) =>
+  load(given, environment).config.listeners.map((it) => `${it.host} ${it.port}`)
+
+test('without a file and outside the image, a listener is bound to the loopback unless it is set or advertised elsewhere', () => {
+  const advertising = (value: string) => ({ KAFKA_ADVERTISED_LISTENERS: value })
+  assert.deepEqual(boundBy({ fromEnv: true }, {}), ['localhost 9092', 'localhost 9093'])
+  assert.deepEqual(boundBy({ fromEnv: true }, advertising('PLAINTEXT://kafka:19092')), [' 9092', 'localhost 9093'])
+  assert.deepEqual(boundBy({}, broker), ['localhost 9092'])
+  assert.deepEqual(boundBy({ overrides: ['num.partitions=2'] }, broker), ['localhost 9092'])
+  assert.deepEqual(boundBy({ overrides: ['advertised.listeners=PLAINTEXT://kafka:19092'] }, broker), [' 9092'])
+  assert.deepEqual(boundBy({}, { ...broker, ...advertising('plaintext://127.0.0.2:19092') }), ['127.0.0.2 19092'])
+  assert.deepEqual(boundBy({}, { ...broker, ...advertising('PLAINTEXT://[::1]:19092') }), ['::1 19092'])
+  assert.deepEqual(boundBy({}, { ...broker, KAFKA_LISTENERS: 'PLAINTEXT://:19092' }), [' 19092'])
+  assert.deepEqual(boundBy({ overrides: ['listeners=PLAINTEXT://:19092'] }, broker), [' 19092'])
+})
+
+test("a file and the image keep Kafka's listeners", (t) => {
+  assert.deepEqual(boundBy({ file: brokerFile(t), fromEnv: true }, {}), [' 9092'])
+  assert.deepEqual(boundBy({ fromEnv: true }, { ODRADEK_IMAGE_ROOT: '/image', KAFKA_LOG_DIRS: 'data' }), [' 9092', ' 9093'])
+})
+
+const withoutDirectory = { ...broker, KAFKA_LOG_DIRS: '' }
+
+test("without a file and outside the image, the logs are in the user's data directory", skipOnWindows('it has other paths'), () => {
+  const directoriesOf = (environment: Environment, overrides: readonly string[] = []) =>
+    load({ fromEnv: true, overrides }, { HOME: '/home/ada', ...environment }).config.logDirs
+  assert.deepEqual(directoriesOf({}), ['/home/ada/.local/share/odradek/logs'])
+  assert.deepEqual(directoriesOf({ ...withoutDirectory, XDG_DATA_HOME: '/data' }), ['/data/odradek/logs'])
+  assert.deepEqual(directoriesOf({ XDG_DATA_HOME: 'relative' }), ['/home/ada/.local/share/odradek/logs'])
+  assert.deepEqual(directoriesOf(withoutDirectory, ['log.dir=/own']), ['/own'])
+})
+
+test('a node does not start empty beside the data that release 0.8.0 left in /tmp', skipOnWindows('it has other paths'), () => {
+  for (const [environment, directory] of [
+    [{}, '/tmp/kraft-combined-logs'],
+    [withoutDirectory, '/tmp/kafka-logs'],
+  ] as const) {
+    const files = [`${directory}/meta.properties`]
+    assert.throws(() => load({ fromEnv: true }, environment, files), {
+      exitCode: 70,
+      message: new RegExp(`^${directory} holds a node's data`),
+    })
+    assert.deepEqual(load({ fromEnv: true }, { ...environment, KAFKA_LOG_DIRS: directory }, files).config.logDirs, [directory])
+  }
 })
 
 test("the image's mounted file is the base if no file is given", () => {

@@ -8,12 +8,17 @@ import {
   clusterIdOfEnvironment,
   type Environment,
   imageRootOf,
+  impliedListeners,
   propertiesOfEnvironment,
   replacesSingleNode,
   singleNodeProperties,
   type VariableEntry,
 } from '../config/environment.ts'
 import { usageProblem } from './exit-codes.ts'
+import { writeDenial } from './image/write-denial.ts'
+import { localListeners, localLogDirectory } from './local-defaults.ts'
+import { metaPropertiesName } from './meta-properties-name.ts'
+import { entryOfOverride } from './server-properties.ts'
 
 /** The arguments of `odradek server`. */
 export interface ServerArguments {
@@ -55,14 +60,38 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => exists(join(root, it)), log)
   const variables = [...defaults, ...own]
   const isConfigured = variables.some(({ name }) => brokerKey(name) !== undefined && replacesSingleNode(name))
-  if (path !== null || isConfigured || overrides.length > 0) return { path, variables, overrides }
-  // A forgotten argument must not open a port on all interfaces.
-  if (!given.fromEnv && clusterIdOfEnvironment(environment) === null) {
+  const isSingleNode = path === null && !isConfigured && overrides.length === 0
+  // A forgotten argument must not start an empty node.
+  if (isSingleNode && !given.fromEnv && clusterIdOfEnvironment(environment) === null) {
     throw usageProblem(
       'No configuration was found. Pass a server.properties file, set KAFKA_PROCESS_ROLES and the other KAFKA_* variables, or add --from-env to run one node with default settings.',
     )
   }
-  return { path, variables, overrides: singleNodeProperties(variables, root !== null) }
+  const sources = { path, variables, overrides: isSingleNode ? singleNodeProperties(variables) : overrides }
+  return path === null && root === null ? withLocalDefaults(sources, isSingleNode, environment, exists) : sources
+}
+
+/** @throws StartProblem */
+function withLocalDefaults(
+  { variables, overrides }: ServerSources,
+  isSingleNode: boolean,
+  environment: Environment,
+  exists: (path: string) => boolean,
+): ServerSources {
+  const values = new Map([...variables, ...overrides.map(entryOfOverride)].map((it) => [it.name, it.value]))
+  const added: string[] = []
+  if (isSingleNode || !values.has('listeners')) {
+    const standard = values.get('listeners') ?? impliedListeners(variables)[0]?.value ?? 'PLAINTEXT://:9092'
+    added.push(`listeners=${localListeners(standard, values.get('advertised.listeners') ?? '')}`)
+  }
+  if (!values.has('log.dirs') && !values.has('log.dir')) {
+    const temporary = isSingleNode ? '/tmp/kraft-combined-logs' : '/tmp/kafka-logs'
+    // A directory that this user cannot write holds another account's node.
+    const holdsData = (it: string): boolean => exists(join(it, metaPropertiesName)) && writeDenial(it) === null
+    added.push(`log.dirs=${localLogDirectory(environment, temporary, holdsData)}`)
+  }
+  const kept = isSingleNode ? overrides.filter((it) => entryOfOverride(it).name !== 'listeners') : overrides
+  return { path: null, variables, overrides: [...kept, ...added] }
 }
 
 /** Returns the defaults of the image that the variables were written for. @throws StartProblem if they need a feature that ours lacks */

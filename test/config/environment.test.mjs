@@ -1,7 +1,7 @@
 // @tier integration
 // A node that is configured by environment variables and config providers, as in a container.
 import assert from 'node:assert/strict'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { produceAndConsume, runServer, stockClient } from '../rig/plain-server.mjs'
@@ -43,6 +43,19 @@ test('an environment-only node formats itself, serves a stock client, and keeps 
   await second.started()
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'orders', 'second'), ['first', 'second'])
   assert.equal(await second.stop(), 0)
+})
+
+test("without log.dirs, a node stores in the user's data directory, and closes it to other accounts at each start", async (t) => {
+  const { cwd, port, env } = await container(t)
+  const directory = join(cwd, 'odradek/logs')
+  for (const expected of [['first'], ['first', 'second']]) {
+    const node = runServer(t, [], { cwd, env: { ...env, KAFKA_LOG_DIRS: '', XDG_DATA_HOME: cwd } })
+    await node.started()
+    assert.equal(statSync(directory).mode & 0o007, 0)
+    assert.deepEqual(await produceAndConsume(stockClient([port]), 'orders', expected.at(-1)), expected)
+    assert.equal(await node.stop(), 0)
+    chmodSync(directory, 0o755)
+  }
 })
 
 test('a new node waits for an unreachable ZooKeeper, then exits with the cause and formats nothing', async (t) => {

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { exitCodes } from '../../node/exit-codes.ts'
+import { skipOnWindows } from '../../node/system/platform-fixture.test.ts'
 import { ensemblePorts } from './metadata-quorum.ts'
 import { type Layout, layOut as layOutCluster, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
@@ -67,6 +68,17 @@ test("the data directory gets a .gitignore for the cluster's files, and keeps an
   writeFileSync(file, 'edited')
   layOut(options(data, { fresh: true })).release()
   assert.equal(readFileSync(file, 'utf8'), 'edited')
+})
+
+test("other accounts cannot read the nodes' directories or the store", skipOnWindows('it has no modes'), (t) => {
+  const data = directory(t)
+  mkdirSync(join(data, 'node-1'), { mode: 0o755 })
+  layOut(options(data, { tiered: true }))
+  const directories = readdirSync(data, { withFileTypes: true }).filter((it) => it.isDirectory())
+  assert.deepEqual(
+    directories.map((it) => statSync(join(data, it.name)).mode & 0o007),
+    [0, 0, 0, 0],
+  )
 })
 
 test('--tiered creates a store that later starts keep and --fresh deletes', (t) => {

@@ -8,6 +8,7 @@ import { developmentPreset } from '../../config/development-preset.ts'
 import { schemaRegistryPrefix } from '../../config/schema-registry-settings.ts'
 import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
+import { closeDirectory } from '../../node/system/private-directory.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import {
   type MetadataQuorum,
@@ -130,12 +131,15 @@ export function wasSecured(layout: Pick<Layout, 'directory'>): boolean {
 
 /** Returns the store's URL. */
 function createStore(directory: string): string {
-  return pathToFileURL(openDirectory(join(directory, storeDirectory))).href
+  const store = openDirectory(join(directory, storeDirectory))
+  closeDirectory(store)
+  return pathToFileURL(store).href
 }
 
 function nodeLayout(directory: string, options: LayoutOptions, at: number): NodeLayout {
   const own = join(directory, `node-${at + 1}`)
   mkdirSync(own, { recursive: true })
+  closeDirectory(own)
   return {
     id: at + 1,
     port: options.port + at,

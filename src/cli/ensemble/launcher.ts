@@ -3,6 +3,7 @@ import { mkdirSync, openSync, closeSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { closeDirectory } from '../../node/system/private-directory.ts'
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
 import { findLocalZooKeeper, onPath, type ZooKeeperInstall } from './install.ts'
@@ -142,6 +143,8 @@ export class ZooKeeperEnsemble {
 
   private prepare(at: number, directory: string): void {
     mkdirSync(join(directory, 'data'), { recursive: true })
+    // The znodes hold the users' SCRAM keys.
+    closeDirectory(directory)
     writeFileSync(join(directory, 'data', 'myid'), `${at + 1}\n`)
     writeFileSync(join(directory, 'zoo.cfg'), this.configOf(at, directory))
     writeFileSync(join(directory, 'log4j.properties'), log4j)

@@ -15,7 +15,7 @@ import { maybeCheckVolumes } from './check-volumes.ts'
 
 const silent = { write: () => {} }
 const declared = '/var/lib/kafka/data'
-const singleNode = singleNodeProperties([], true)
+const singleNode = singleNodeProperties([])
 
 function enterImage(t: TestContext, ...files: string[]): string {
   const root = mkdtempSync(join(tmpdir(), 'odradek-image-'))

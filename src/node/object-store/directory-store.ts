@@ -153,7 +153,7 @@ export class DirectoryStore implements ObjectStore {
 
   /** Brokers that share a store may run as different users. A backup is private, unless the setgid bit marks its root as a group's. */
   private async readMode(): Promise<number> {
-    if (!this.isForBackups) return 0o777
+    if (!this.isForBackups) return 0o770
     const { mode } = await this.reads.run(() => stat(this.root))
     return (mode & setgidBit) === 0 ? 0o700 : 0o770
   }

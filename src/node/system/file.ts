@@ -6,6 +6,8 @@ import { diskError, runBlocking } from './disk-errors.ts'
 import { closeDeferringFree } from './deferred-deletion.ts'
 import { type DirectorySlots, slotsOf } from './slots.ts'
 
+/** These files hold records, and their directory may be one that the node cannot close to other accounts. */
+const creationMode = 0o660
 /** A new file dirties about four blocks: its inode, a bitmap, its directory and its data. */
 const creationBytes = 16 * 1024
 
@@ -29,7 +31,7 @@ export class SystemFile implements File {
     this.path = path
     this.slots = slotsOf(path)
     const access = 'readOnly' in options ? constants.O_RDONLY : constants.O_RDWR
-    this.fd = runBlocking('open', path, () => openSync(path, access | (options.create ? constants.O_CREAT : 0)))
+    this.fd = runBlocking('open', path, () => openSync(path, access | (options.create ? constants.O_CREAT : 0), creationMode))
     if (options.create) diskActivity.bytesWritten += creationBytes
   }
 

@@ -1,7 +1,7 @@
 // @tier integration
 // @needs own-process
 import assert from 'node:assert/strict'
-import fs, { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -35,6 +35,7 @@ test('dataDir keeps the data across a kill and across clusters, and only one mat
   await first.host.close()
   assert.deepEqual(openFilesIn(dataDir), [])
   for (const name of ['broker-1', 'broker-2']) assert.ok(existsSync(join(dataDir, name, cleanShutdownName)), name)
+  if (process.platform !== 'win32') assert.equal(statSync(join(dataDir, 'broker-1')).mode & 0o007, 0, 'other accounts cannot read the logs')
 
   await assert.rejects(ClusterHost.start({ brokers: 1, dataDir }), /other nodes \(broker-1, broker-2, controller\)/)
   await assert.rejects(ClusterHost.start({ brokers: 2, combined: true, dataDir }), /other nodes/)

@@ -15,17 +15,25 @@ export class ClusterStorage {
   readonly createDisk: () => Disk
   private readonly root: string
   private readonly disk: Disk
+  private readonly closeToOthers: (directory: string) => void
   private readonly lock: { release(): void }
 
   static async open(dataDir: string | undefined, nodes: readonly NodeLayout[], buffers: SendBuffers, log: Log): Promise<ClusterStorage> {
     if (dataDir === undefined) {
       const disk = new VolatileDisk(buffers)
-      return new ClusterStorage(ClusterStorage.memoryRoot, nodes, disk, () => disk)
+      return new ClusterStorage(
+        ClusterStorage.memoryRoot,
+        nodes,
+        disk,
+        () => disk,
+        () => {},
+      )
     }
     const { SystemDisk } = await import('../../node/system/disk.ts')
+    const { closeDirectory } = await import('../../node/system/private-directory.ts')
     try {
       const createDisk = () => new SystemDisk(buffers, log).allowEstimatedBootId()
-      return new ClusterStorage(dataDir, nodes, createDisk(), () => createDisk().failOnBusyFiles())
+      return new ClusterStorage(dataDir, nodes, createDisk(), () => createDisk().failOnBusyFiles(), closeDirectory)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       const problem =
@@ -36,7 +44,14 @@ export class ClusterStorage {
     }
   }
 
-  private constructor(root: string, nodes: readonly NodeLayout[], disk: Disk, createDisk: () => Disk) {
+  private constructor(
+    root: string,
+    nodes: readonly NodeLayout[],
+    disk: Disk,
+    createDisk: () => Disk,
+    closeToOthers: (directory: string) => void,
+  ) {
+    this.closeToOthers = closeToOthers
     this.root = root
     this.createDisk = createDisk
     this.disk = disk
@@ -57,6 +72,7 @@ export class ClusterStorage {
     const clusterId = known?.clusterId ?? entropy.uuid()
     // All directories are created first, so that an interrupted format leaves the complete layout.
     for (const config of configs) disk.makeDirectory(config.metadataLogDir)
+    for (const config of configs) this.closeToOthers(config.metadataLogDir)
     for (const config of configs) formatStorage({ clock, disk, entropy }, config, { clusterId, ignoreFormatted: true })
     return clusterId
   }

@@ -32,7 +32,7 @@ test('the files of a backup are private, unless a group shares the location', { 
   for (const [open, rootMode, modes] of [
     [openBackupStore, 0o755, [0o700, 0o600]],
     [openBackupStore, 0o2755, [0o750, 0o640]],
-    [openObjectStore, 0o755, [0o755, 0o644]],
+    [openObjectStore, 0o755, [0o750, 0o640]],
   ]) {
     const root = mkdtempSync(join(tmpdir(), 'odradek-store-'))
     t.after(() => rmSync(root, { recursive: true }))
