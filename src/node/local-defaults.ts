@@ -1,11 +1,14 @@
-// The listeners and the log directory of a node that has no file and runs outside the image. Kafka's defaults would open it to the network,
-// and store its records in /tmp, which a reboot may clear.
+// Two defaults of a node outside the image. Kafka's would open it to the network, and store its records in /tmp, which a reboot may clear.
 import { homedir } from 'node:os'
-import { isAbsolute, join } from 'node:path'
+import { dirname, isAbsolute, join } from 'node:path'
 import { shellQuoted } from '../base/shell-quoted.ts'
 import type { Environment } from '../config/environment.ts'
 import { isLoopbackHost } from '../config/listeners.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { writeDenial } from './image/write-denial.ts'
+import { metaPropertiesName } from './meta-properties-name.ts'
+
+export const kafkaLogDirectory = '/tmp/kafka-logs'
 
 const listenerPattern = /^\s*([^:]+):\/\/(.*):(\d+)\s*$/
 
@@ -28,16 +31,18 @@ function partsOf(listener: string): { readonly name: string; readonly host: stri
 }
 
 /**
- * The directory does not depend on the working directory, so every start finds it. `temporary` is where Kafka and release 0.8.0 store the
+ * The directory does not depend on the working directory, so every command finds it. `temporary` is where Kafka and release 0.8.0 store the
  * same node. @throws StartProblem if that holds data, because the node would start empty beside it
  */
-export function localLogDirectory(environment: Environment, temporary: string, holdsData: (directory: string) => boolean): string {
+export function localLogDirectory(environment: Environment, temporary: string, exists: (path: string) => boolean): string {
   const directory = join(dataHomeOf(environment), 'odradek', 'logs')
-  if (!holdsData(temporary)) return directory
+  // A directory that this user cannot write holds another account's node.
+  if (!exists(join(temporary, metaPropertiesName)) || writeDenial(temporary) !== null) return directory
+  const move = `mkdir -p ${shellQuoted(dirname(directory))} && mv ${temporary} ${shellQuoted(directory)}`
   throw new StartProblem(
     exitCodes.directory,
-    `${temporary} holds a node's data, but the default log directory is ${directory}. To use that data, stop its node, ` +
-      `move the directory to a permanent place, and set KAFKA_LOG_DIRS to it. To start without it, set KAFKA_LOG_DIRS=${shellQuoted(directory)}.`,
+    `${temporary} holds a node's data, but the default log directory is ${directory}. Set log.dirs or KAFKA_LOG_DIRS to the one that this node must use.` +
+      (exists(directory) ? '' : ` Or stop the node that uses the data, and move it: ${move}`),
   )
 }
 

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import type { Log } from '../base/ports.ts'
 import { imageRootOf, impliedListeners, type VariableEntry } from '../config/environment.ts'
@@ -13,6 +14,7 @@ import { requireBrokerId } from './stored-broker-id.ts'
 import { systemProviders } from './config-providers.ts'
 import { usageProblem } from './exit-codes.ts'
 import { findDataDirectory } from './image/find-data.ts'
+import { kafkaLogDirectory, localLogDirectory } from './local-defaults.ts'
 import { misreadDirectories } from './misread-directories.ts'
 import { readPropertiesFile } from './properties-file.ts'
 import { memoryLimitKey } from '../config/memory-plan.ts'
@@ -106,12 +108,13 @@ function withContainerLimit(entries: readonly PropertyEntry[]): readonly Propert
   return [...entries, { name: memoryLimitKey, value: String(bytes), line: 0 }]
 }
 
-/** Every command in the image finds the same directory, so a start uses the one that `storage format` has written. @throws StartProblem */
+/** Every command finds the same directory, so a start uses the one that `storage format` has written. @throws StartProblem */
 function withDataDirectory(entries: readonly PropertyEntry[]): readonly PropertyEntry[] {
-  const root = imageRootOf(process.env)
-  if (root === null || entries.some(({ name }) => name === 'log.dirs' || name === 'log.dir')) return entries
+  if (entries.some(({ name }) => name === 'log.dirs' || name === 'log.dir')) return entries
   const metadataLogDir = entries.findLast(({ name }) => name === 'metadata.log.dir')?.value
-  return [...entries, { name: 'log.dirs', value: findDataDirectory(root, metadataLogDir), line: 0 }]
+  const root = imageRootOf(process.env)
+  const value = root === null ? localLogDirectory(process.env, kafkaLogDirectory, existsSync) : findDataDirectory(root, metadataLogDir)
+  return [...entries, { name: 'log.dirs', value, line: 0 }]
 }
 
 function describeProblem({ place, name, message }: PlacedProblem): string {

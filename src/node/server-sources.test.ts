@@ -1,6 +1,6 @@
 // @needs own-process
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -150,6 +150,12 @@ test("without a file and outside the image, the logs are in the user's data dire
   assert.deepEqual(directoriesOf(withoutDirectory, ['log.dir=/own']), ['/own'])
 })
 
+test('a file without a log directory gets the same one', (t) => {
+  const file = brokerFile(t)
+  writeFileSync(file, readFileSync(file, 'utf8').replace('log.dirs=data', ''))
+  assert.deepEqual(load({ file }, {}).config.logDirs, load({ fromEnv: true }, process.env).config.logDirs)
+})
+
 test('a node does not start empty beside the data that release 0.8.0 left in /tmp', skipOnWindows('it has other paths'), () => {
   for (const [environment, directory] of [
     [{}, '/tmp/kraft-combined-logs'],
@@ -158,7 +164,7 @@ test('a node does not start empty beside the data that release 0.8.0 left in /tm
     const files = [`${directory}/meta.properties`]
     assert.throws(() => load({ fromEnv: true }, environment, files), {
       exitCode: 70,
-      message: new RegExp(`^${directory} holds a node's data`),
+      message: new RegExp(`^${directory} holds a node's data.* mv ${directory} `),
     })
     assert.deepEqual(load({ fromEnv: true }, { ...environment, KAFKA_LOG_DIRS: directory }, files).config.logDirs, [directory])
   }

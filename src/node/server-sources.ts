@@ -15,9 +15,7 @@ import {
   type VariableEntry,
 } from '../config/environment.ts'
 import { usageProblem } from './exit-codes.ts'
-import { writeDenial } from './image/write-denial.ts'
-import { localListeners, localLogDirectory } from './local-defaults.ts'
-import { metaPropertiesName } from './meta-properties-name.ts'
+import { kafkaLogDirectory, localListeners, localLogDirectory } from './local-defaults.ts'
 import { entryOfOverride } from './server-properties.ts'
 
 /** The arguments of `odradek server`. */
@@ -85,10 +83,8 @@ function withLocalDefaults(
     added.push(`listeners=${localListeners(standard, values.get('advertised.listeners') ?? '')}`)
   }
   if (!values.has('log.dirs') && !values.has('log.dir')) {
-    const temporary = isSingleNode ? '/tmp/kraft-combined-logs' : '/tmp/kafka-logs'
-    // A directory that this user cannot write holds another account's node.
-    const holdsData = (it: string): boolean => exists(join(it, metaPropertiesName)) && writeDenial(it) === null
-    added.push(`log.dirs=${localLogDirectory(environment, temporary, holdsData)}`)
+    const temporary = isSingleNode ? '/tmp/kraft-combined-logs' : kafkaLogDirectory
+    added.push(`log.dirs=${localLogDirectory(environment, temporary, exists)}`)
   }
   const kept = isSingleNode ? overrides.filter((it) => entryOfOverride(it).name !== 'listeners') : overrides
   return { path: null, variables, overrides: [...kept, ...added] }

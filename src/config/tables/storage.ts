@@ -31,7 +31,7 @@ export const storageRows: readonly ConfigKey[] = [
   }),
   list('log.dir', '/tmp/kafka-logs', 'high', {
     valid: anyList({ empty: false }),
-    does: 'Directory for log data, used if `log.dirs` is not set.',
+    does: 'Directory for log data, used if `log.dirs` is not set. If neither is set, a node uses a [permanent directory](server.md#environment-variables) instead of this default.',
   }),
   long('log.dir.failure.timeout.ms', 30000, 'low', {
     valid: atLeast(1),
