@@ -13,9 +13,10 @@ const clusterId = 'b2RyYWRlay1jbHVzdGVyMQ'
 
 const header = (source) => `# Generated from ${source} by \`npm run manifests\`.\n`
 
-/** The objects of each template, with the chart's default values. */
+/** The objects of each template, with the chart's default values. The directory's name makes the user choose a cluster without logins. */
 function manifests() {
-  const output = execFileSync(helmProgram, ['template', 'odradek', chartDirectory, '--no-hooks', `--set=clusterId=${clusterId}`], {
+  const values = `--set=clusterId=${clusterId},auth.enabled=false`
+  const output = execFileSync(helmProgram, ['template', 'odradek', chartDirectory, '--no-hooks', values], {
     encoding: 'utf8',
   })
   // kustomization.yaml sets the image's tag.
@@ -25,7 +26,10 @@ function manifests() {
     const [name, ...lines] = document.trim().split('\n')
     objects.set(name, [...(objects.get(name) ?? []), `${lines.join('\n')}\n`])
   }
-  return [...objects].map(([name, texts]) => [`deploy/kubernetes/${name}`, header('deploy/helm/odradek') + texts.join('---\n')])
+  return [...objects].map(([name, texts]) => [
+    `deploy/kubernetes/without-login/${name}`,
+    header('deploy/helm/odradek') + texts.join('---\n'),
+  ])
 }
 
 // A chart can read only its own files, and npm packs no symbolic links.

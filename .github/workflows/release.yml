@@ -68,7 +68,7 @@ jobs:
         run: |
           cp -r deploy/helm/odradek "$RUNNER_TEMP/chart"
           if [ -n "$REGISTRY" ]; then sed -i "s|^  registry: ''|  registry: $PREFIX|" "$RUNNER_TEMP/chart/values.yaml"; fi
-          helm lint --strict "$RUNNER_TEMP/chart"
+          helm lint --strict --set auth.enabled=false "$RUNNER_TEMP/chart"
           helm package "$RUNNER_TEMP/chart" --destination "$RUNNER_TEMP"
           # The npm package has the same file name.
           cp "$RUNNER_TEMP/odradek-$VERSION.tgz" ".build/release/odradek-chart-$VERSION.tgz"

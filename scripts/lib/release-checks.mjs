@@ -8,7 +8,7 @@ const versionCopies = {
   'package-lock.json': (text) => [JSON.parse(text).version, JSON.parse(text).packages[''].version],
   'src/base/version.ts': (text) => [/version = '(.*)'/.exec(text)?.[1]],
   'deploy/helm/odradek/Chart.yaml': (text) => [/^version: (\S+)/m.exec(text)?.[1], /^appVersion: (\S+)/m.exec(text)?.[1]],
-  'deploy/kubernetes/kustomization.yaml': (text) => [/newTag: (\S+)/.exec(text)?.[1]],
+  'deploy/kubernetes/without-login/kustomization.yaml': (text) => [/newTag: (\S+)/.exec(text)?.[1]],
 }
 
 /** @param {string} checkout @returns {string} */

@@ -59,8 +59,9 @@ tls:
   alsoTrust: []
 
 auth:
-  # Clients log in with SCRAM, and need ACLs. Requires tls.enabled.
-  enabled: false
+  # Required. With true, clients log in with SCRAM, and need ACLs. That requires tls.enabled.
+  # With false, everyone who reaches a pod may read, write and delete everything.
+  enabled: null
 
 # If enabled, staff log in through OpenID Connect. Requires auth.enabled, issuer, audience, clientId and adminGroup.
 oidc:

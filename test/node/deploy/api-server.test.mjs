@@ -11,12 +11,12 @@ import { root, runOrThrow, without } from '../../rig/peers.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { contentOf, parentChart, securedValues } from './charts.mjs'
+import { contentOf, parentChart, securedValues, withoutLogin } from './charts.mjs'
 import { startControlPlane } from './control-plane.mjs'
 import { withSecretsJob } from './secrets-job.mjs'
 
 const skip = without('kubernetes', 'helm') || needsHosts() || withoutHistory(releases['0.2.0'])
-const manifests = fileURLToPath(new URL('../../../deploy/kubernetes', import.meta.url))
+const manifests = fileURLToPath(new URL('../../../deploy/kubernetes/without-login', import.meta.url))
 const pods = ['odradek-0', 'odradek-1', 'odradek-2']
 
 void test('the Kubernetes files on an API server', { skip }, async (t) => {
@@ -96,7 +96,14 @@ void test('the Kubernetes files on an API server', { skip }, async (t) => {
     await install('charts', 'secure', securedValues)
     const external = { enabled: true, type: 'NodePort', allowAnonymous: true, addresses: ['k.example.com:30001'] }
     const tls = { enabled: true, existingSecret: 'own' }
-    await install('charts', 'small', { controllers: 1, external, tls, antiAffinity: 'preferred', nodeSelector: { disk: 'ssd' } })
+    await install('charts', 'small', {
+      ...withoutLogin,
+      controllers: 1,
+      external,
+      tls,
+      antiAffinity: 'preferred',
+      nodeSelector: { disk: 'ssd' },
+    })
     await install('charts', 'shop', { jobs: { controllers: 1, topics: [{ name: 'mail' }] } }, parentChart(['events', 'jobs']))
     const expected = {
       'secure-odradek': 3,
@@ -139,10 +146,10 @@ void test('the Kubernetes files on an API server', { skip }, async (t) => {
 
   await t.test('an upgrade that the running cluster would not survive is refused', async () => {
     const tls = { enabled: true, existingSecret: 'own' }
-    await assert.rejects(install('charts', 'small', { tls }), /controllers must stay 1/)
-    await assert.rejects(install('charts', 'small', { fullnameOverride: 'renamed' }), /Set fullnameOverride=small-odradek/)
-    await assert.rejects(install('charts', 'small', { controllers: 1 }), /cannot change tls.enabled/)
-    await assert.rejects(install('charts', 'small', { controllers: 1, tls, clusterId: 'A'.repeat(22) }), /Set clusterId=/)
+    await assert.rejects(install('charts', 'small', { ...withoutLogin, tls }), /controllers must stay 1/)
+    await assert.rejects(install('charts', 'small', { ...withoutLogin, fullnameOverride: 'renamed' }), /Set fullnameOverride=small-odradek/)
+    await assert.rejects(install('charts', 'small', { ...withoutLogin, controllers: 1 }), /cannot change tls.enabled/)
+    await assert.rejects(install('charts', 'small', { ...withoutLogin, controllers: 1, tls, clusterId: 'A'.repeat(22) }), /Set clusterId=/)
     await kubectl(['delete', 'secret', 'secure-odradek-ca', '-n', 'charts'])
     await assert.rejects(install('charts', 'secure', {}, chartDirectory, '--reuse-values'), /would not trust a new CA/)
   })

@@ -66,6 +66,11 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
       assert.throws(() => render(values), message)
   })
 
+  test('refuses values that make no choice about logins, also with TLS', () => {
+    for (const values of [{}, { tls: { enabled: true } }, { auth: { enabled: null } }, { topics: [{ name: 'orders' }] }])
+      assert.throws(() => render(values, { base: {} }), /Choose whether clients must log in.*auth.enabled=false/)
+  })
+
   test('aliases get their own names and cluster ids, and the global values', () => {
     const global = { imageRegistry: 'registry.example.com', imagePullSecrets: ['pull'], storageClass: 'fast' }
     const values = { global, jobs: { controllers: 1 }, unused: { enabled: false } }

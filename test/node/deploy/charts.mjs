@@ -7,6 +7,8 @@ import { chartDirectory, helmProgram } from '../../../scripts/lib/helm.mjs'
 import { root, runOrThrow } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
 
+export const withoutLogin = { auth: { enabled: false } }
+
 /** Turns on everything that needs no Prometheus Operator. */
 export const securedValues = {
   tls: { enabled: true, extraNames: ['127.0.0.1'] },
@@ -27,12 +29,12 @@ export const securedValues = {
   schemaRegistry: { enabled: true },
 }
 
-/** The objects of a release in the namespace `streaming`. Throws Helm's error. @returns {any[]} */
-export function render(values, { release = 'odradek', chart = chartDirectory } = {}) {
+/** The objects of a release in the namespace `streaming`. `values` override `base`. Throws Helm's error. @returns {any[]} */
+export function render(values, { release = 'odradek', chart = chartDirectory, base = /** @type {object} */ (withoutLogin) } = {}) {
   const args = ['template', release, chart, '--namespace=streaming', '--values=-']
   // Helm exits before its garbage matters.
   const env = { ...process.env, GOGC: '800' }
-  const output = execFileSync(helmProgram, args, { env, input: JSON.stringify(values), encoding: 'utf8', stdio: 'pipe' })
+  const output = execFileSync(helmProgram, args, { env, input: JSON.stringify({ ...base, ...values }), encoding: 'utf8', stdio: 'pipe' })
   return parseAllDocuments(output).map((it) => it.toJS())
 }
 
@@ -44,12 +46,13 @@ export function releasedChart(commit) {
   return directory
 }
 
-/** The directory of a chart that depends on Odradek's under each alias. @param {string[]} aliases */
+/** The directory of a chart that depends on Odradek's under each alias, without logins. @param {string[]} aliases */
 export function parentChart(aliases) {
   const directory = temporaryDirectory('chart')
   cpSync(chartDirectory, join(directory, 'charts/odradek'), { recursive: true })
   const dependencies = aliases.map((alias) => ({ name: 'odradek', version: '*', alias, condition: `${alias}.enabled` }))
   writeFileSync(join(directory, 'Chart.yaml'), JSON.stringify({ apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies }))
+  writeFileSync(join(directory, 'values.yaml'), JSON.stringify(Object.fromEntries(aliases.map((it) => [it, withoutLogin]))))
   return directory
 }
 

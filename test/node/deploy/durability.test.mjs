@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../../rig/processes.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { releasedChart, render } from './charts.mjs'
+import { releasedChart, render, withoutLogin } from './charts.mjs'
 import { startControlPlane } from './control-plane.mjs'
 
 const release070 = releases['0.7.0']
@@ -64,7 +64,7 @@ if (runsAllVariants)
     const { kubectl, helm } = await startControlPlane(t)
     const intervals = []
     for (const durability of ['fsync', '', 'replication', '']) {
-      await helm(['upgrade', '--install', 'odradek', chartDirectory, '-n', 'default', '--values=-'], { durability })
+      await helm(['upgrade', '--install', 'odradek', chartDirectory, '-n', 'default', '--values=-'], { ...withoutLogin, durability })
       intervals.push(intervalOf(JSON.parse(await kubectl(['get', 'sts/odradek', '-n', 'default', '-o', 'json']))))
     }
     assert.deepEqual(intervals, ['1', '1', undefined, undefined])
@@ -80,9 +80,12 @@ if (runsAllVariants)
         { namespace: 'chosen', durability: 'fsync', interval: '1' },
         { namespace: 'unset', durability: '', interval: undefined },
       ]) {
-        await helm(['install', 'odradek', releasedChart(release070), '-n', namespace, '--create-namespace', '--values=-'], { durability })
+        await helm(['install', 'odradek', releasedChart(release070), '-n', namespace, '--create-namespace', '--values=-'], {
+          ...withoutLogin,
+          durability,
+        })
         for (const stopped of [true, false])
-          await helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, '--values=-'], { durability: '', stopped })
+          await helm(['upgrade', 'odradek', chartDirectory, '-n', namespace, '--values=-'], { ...withoutLogin, durability: '', stopped })
         const statefulSet = JSON.parse(await kubectl(['get', 'sts/odradek', '-n', namespace, '-o', 'json']))
         assert.deepEqual([intervalOf(statefulSet), variableOf(statefulSet, 'KAFKA_ODRADEK_DURABILITY_DEFAULT')], [interval, 'fsync'])
       }

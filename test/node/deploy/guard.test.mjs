@@ -24,7 +24,7 @@ import { freePorts, spawnBound, temporaryDirectory, until } from '../../rig/proc
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
-import { releasedChart, render } from './charts.mjs'
+import { releasedChart, render, withoutLogin } from './charts.mjs'
 import { execute } from './containers.mjs'
 import { startControlPlane } from './control-plane.mjs'
 import { Pods } from './pods.mjs'
@@ -101,7 +101,7 @@ void test('the guard on an API server', { skip: without('kubernetes', 'helm') ||
   const plane = await startControlPlane(t, { apiServerFlags: { 'authorization-mode': 'RBAC' } })
   const { kubectl, helm } = plane
   const upgrade = (values, ...flags) =>
-    helm(['upgrade', '--install', 'odradek', chartDirectory, '--values=-', ...flags], { replicas: 4, ...values })
+    helm(['upgrade', '--install', 'odradek', chartDirectory, '--values=-', ...flags], { ...withoutLogin, replicas: 4, ...values })
   await upgrade({})
   const variables = await guardVariables(t, plane)
   const api = inClusterApi(variables)
@@ -245,7 +245,8 @@ void test(
   async (t) => {
     const plane = await startControlPlane(t, { apiServerFlags: { 'authorization-mode': 'RBAC' } })
     const { kubectl, helm } = plane
-    const upgrade = (chart, values, ...flags) => helm(['upgrade', '--install', 'odradek', chart, '--values=-', ...flags], values)
+    const upgrade = (chart, values, ...flags) =>
+      helm(['upgrade', '--install', 'odradek', chart, '--values=-', ...flags], { ...withoutLogin, ...values })
     const list = async (kind) => JSON.parse(await kubectl(['get', kind, '-l', 'app.kubernetes.io/name=odradek', '-o', 'json'])).items
     const uidsOf = async (kind) => (await list(kind)).map((it) => it.metadata.uid)
     const awaitPods = () => eventually('all pods exist', async () => (await list('pods')).length === 3)

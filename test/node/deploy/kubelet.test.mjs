@@ -10,7 +10,7 @@ import { chartDirectory } from '../../../scripts/lib/helm.mjs'
 import { dist } from '../../rig/build.mjs'
 import { without } from '../../rig/peers.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
-import { render } from './charts.mjs'
+import { render, withoutLogin } from './charts.mjs'
 import { imageArchive, imageName } from './image-builder.mjs'
 import { needsKubelet, startKubernetes, zone } from './kubelet.mjs'
 
@@ -18,6 +18,7 @@ const timeout = '20m'
 const odradek = `node ${join(dist, 'app/main.js')} -b odradek.default.svc:9092 --timeout ${timeout}`
 const resources = { requests: { cpu: '400m', memory: '256Mi' } }
 const values = {
+  ...withoutLogin,
   image: { repository: imageName, tag: 'latest', pullPolicy: 'Never' },
   controllers: 1,
   // On a busy machine, requests divide the CPU time. With the defaults, the node would starve the other pods.

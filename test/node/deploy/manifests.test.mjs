@@ -17,8 +17,8 @@ import { root, without } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
 import { documentsOf, execute } from './containers.mjs'
 
-const [kustomization] = documentsOf('kubernetes/kustomization.yaml')
-const objects = kustomization.resources.flatMap((name) => documentsOf(`kubernetes/${name}`))
+const [kustomization] = documentsOf('kubernetes/without-login/kustomization.yaml')
+const objects = kustomization.resources.flatMap((name) => documentsOf(`kubernetes/without-login/${name}`))
 const models = { StatefulSet, PodDisruptionBudget, Service, Deployment, ConfigMap, ServiceAccount, Role, RoleBinding }
 
 /** The path of every value in an object. @returns {string[][]} */

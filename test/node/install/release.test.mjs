@@ -17,7 +17,7 @@ const releasable = {
   'package-lock.json': lockFile('1.10.0', '1.10.0'),
   'src/base/version.ts': "export const version = '1.10.0'",
   'deploy/helm/odradek/Chart.yaml': 'version: 1.10.0\nappVersion: 1.10.0',
-  'deploy/kubernetes/kustomization.yaml': 'newTag: 1.10.0',
+  'deploy/kubernetes/without-login/kustomization.yaml': 'newTag: 1.10.0',
   'CHANGELOG.md': section('1.10.0') + section('1.9.0'),
 }
 
@@ -45,7 +45,7 @@ for (const { what, file, text, problem } of [
   { what: 'a malformed version', file: 'package.json', text: '{ "version": "1.10" }', problem: /three numbers/ },
   { what: 'a stale lock file', file: 'package-lock.json', text: lockFile('1.10.0', '1.9.0'), problem: /to 1\.10\.0/ },
   { what: 'a stale version in the program', file: 'src/base/version.ts', text: "version = '1.9.0'", problem: /to 1\.10\.0/ },
-  { what: 'a missing image tag', file: 'deploy/kubernetes/kustomization.yaml', text: '', problem: /to 1\.10\.0/ },
+  { what: 'a missing image tag', file: 'deploy/kubernetes/without-login/kustomization.yaml', text: '', problem: /to 1\.10\.0/ },
   { what: 'a stale chart', file: 'deploy/helm/odradek/Chart.yaml', text: 'version: 1.10.0\nappVersion: 1.9.0', problem: /to 1\.10\.0/ },
   { what: 'unreleased changes', file: 'CHANGELOG.md', text: section('Unreleased') + section('1.10.0'), problem: /first section/ },
   { what: 'a repeated version', file: 'CHANGELOG.md', text: section('1.10.0').repeat(2), problem: /must be higher/ },

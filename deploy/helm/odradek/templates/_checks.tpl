@@ -13,6 +13,9 @@
 {{- if lt $replicas (int .Values.controllers) -}}
 {{- fail "replicas must be at least controllers. To install a single node, set controllers=1." -}}
 {{- end -}}
+{{- if not (kindIs "bool" .Values.auth.enabled) -}}
+{{- fail "Choose whether clients must log in. To require that, set tls.enabled=true and auth.enabled=true. To accept every client, or to keep an existing release without logins, set auth.enabled=false." -}}
+{{- end -}}
 {{- if and (not .Values.tls.enabled) (or .Values.auth.enabled .Values.tls.existingSecret) -}}
 {{- fail "auth.enabled and tls.existingSecret require tls.enabled=true." -}}
 {{- end -}}

@@ -1,7 +1,7 @@
 {{/* The broker settings that follow from the topology and the listeners, as YAML. `config` cannot change them. */}}
 {{- define "odradek.fixedSettings" -}}
 {{- $tls := .Values.tls.enabled -}}
-{{- $clientProtocol := .Values.auth.enabled | ternary "SASL_SSL" ($tls | ternary "SSL" "PLAINTEXT") -}}
+{{- $clientProtocol := .Values.auth.enabled | default false | ternary "SASL_SSL" ($tls | ternary "SSL" "PLAINTEXT") -}}
 {{- $listeners := list (list ($tls | ternary "CLIENT" "PLAINTEXT") 9092 $clientProtocol) -}}
 {{- if $tls }}{{ $listeners = append $listeners (list "INTERNAL" 9094 "SSL") }}{{ end -}}
 {{- if .Values.external.enabled }}{{ $listeners = append $listeners (list "EXTERNAL" 9095 $clientProtocol) }}{{ end -}}

@@ -1,4 +1,5 @@
-# kubectl apply -k deploy/kubernetes
+# kubectl apply -k deploy/kubernetes/without-login
+# Everyone who reaches a pod may read, write and delete everything. For logins, use the Helm chart.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
