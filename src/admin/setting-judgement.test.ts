@@ -133,7 +133,7 @@ test('a finding names the change that causes it, among those of other resources'
   // A topic may have the name of a broker.
   const ofTopic = { ...change('1', { [minIsr]: 1 }), type: 'topic' } as const
   assert.deepEqual(causesOf(change('1', { [minIsr]: 2 }), ofTopic), ['weakens topic 1'])
-  assert.match(linesOf(change('', { [unclean]: 'true' })).join(), /In topics a, 1, c, a replica/)
+  assert.match(linesOf(change('', { [unclean]: 'true' })).join(), /In topics a, 1, c and in new topics, a replica/)
 })
 
 test('the preview reads each key that can cause a finding', () => {

@@ -8,9 +8,10 @@
 // a reassignment copies the partition.
 import { assert, unreachable } from '../base/assert.ts'
 import { type NodeId, partitionName } from '../base/units.ts'
-import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from '../config/layers.ts'
+import { defaultMinIsr, safeReplicationFactor } from '../config/default-min-isr.ts'
+import { brokerKey, type BrokerLayers, chosenMinIsr, mergeLayers, noLayer, topicValue } from '../config/layers.ts'
 import type { ConfigLayer } from '../config/primitives.ts'
-import { asList, asNumber } from '../config/values.ts'
+import { asList } from '../config/values.ts'
 import type { ConfigResource, ResourceChanges } from '../network/client/configs.ts'
 import { abbreviated } from './abbreviated.ts'
 import { counted } from './counted.ts'
@@ -67,7 +68,8 @@ type Situation =
 
 /** The effective settings of one topic on one broker. */
 interface Guarantees {
-  readonly minIsr: number
+  /** Null if it is not set. */
+  readonly minIsr: number | null
   readonly electsUnclean: boolean
   readonly compacts: boolean
 }
@@ -99,10 +101,9 @@ export function judgeSettings(facts: SettingFacts): SettingFinding[] {
   return [...findings.filter(isStop), ...findings.filter((it) => !isStop(it)), ...ineffective(facts)]
 }
 
-/** A new topic has no earlier settings, so its own are compared with the usual safe ones. Compaction is its purpose, and no weakening. */
+/** A new topic has no earlier settings, so its own are compared with the defaults. Compaction is its purpose, and no weakening. */
 export function judgeNewTopic(name: string, config: ConfigLayer, replicaCount: number): SettingFinding[] {
-  const safe = new Map([[minIsrKey, '2']])
-  return weakenings(guaranteesOf({ before: noLayer, after: config }, { before: safe, after: safe }), replicaCount)
+  return weakenings(guaranteesOf({ before: noLayer, after: config }, { before: noLayer, after: noLayer }), replicaCount)
     .filter((it) => it !== 'keys-required')
     .map((situation) => findingOf([{ situation, resource: { type: 'topic', name }, subject: name }]))
 }
@@ -119,7 +120,7 @@ function changesOf(all: readonly ResourceChanges[], type: ConfigResource['type']
 
 function guaranteesOf(topic: Change<ConfigLayer>, broker: Change<ConfigLayer>): Change<Guarantees> {
   const at = (time: 'before' | 'after'): Guarantees => ({
-    minIsr: asNumber(topicValue(topic[time], broker[time], minIsrKey) ?? 1),
+    minIsr: chosenMinIsr(topic[time], broker[time]),
     electsUnclean: topicValue(topic[time], broker[time], uncleanKey) === true,
     // Stryker disable next-line ArrayDeclaration: the key has a default, so the fallback only satisfies the type
     compacts: asList(topicValue(topic[time], broker[time], policyKey) ?? []).includes('compact'),
@@ -141,7 +142,10 @@ function topicCases(changes: readonly ResourceChanges[], brokers: Brokers, { nam
   const weakened = new Set<Situation>()
   for (const partition of partitions) {
     const stop = on(partition.leader).find((it) => stopsWrites(it, partition, brokers))
-    if (stop !== undefined) stopped.push({ ...caseOf('writes-stop', partitionName(name, partition.partition)), minIsr: stop.after.minIsr })
+    if (stop !== undefined) {
+      const minIsr = minIsrWith(stop.after, partition.replicas.length)
+      stopped.push({ ...caseOf('writes-stop', partitionName(name, partition.partition)), minIsr })
+    }
     // Each replica can become the leader.
     for (const change of partition.replicas.flatMap(on))
       for (const situation of weakenings(change, partition.replicas.length)) weakened.add(situation)
@@ -153,20 +157,28 @@ function topicCases(changes: readonly ResourceChanges[], brokers: Brokers, { nam
 function newTopicCases(changes: readonly ResourceChanges[], brokers: Brokers): Case[] {
   const topic = { before: new Map(), after: new Map() }
   return [...brokers.values()]
-    .flatMap((it) => weakenings(guaranteesOf(topic, it), Number(brokerText(it.after, defaultReplicasKey))))
+    .flatMap((it) =>
+      weakenings(guaranteesOf(topic, it), Number(it.after.get(defaultReplicasKey) ?? Math.min(safeReplicationFactor, brokers.size))),
+    )
     .map((situation) => ({ situation, subject: null, resource: causeOf(changes, situation, null) }))
+}
+
+function minIsrWith({ minIsr }: Guarantees, replicaCount: number): number {
+  return minIsr ?? defaultMinIsr(replicaCount)
 }
 
 /** Like the leader, this caps the minimum at the number of replicas. */
 function stopsWrites({ before, after }: Change<Guarantees>, { leader, replicas, isr }: PartitionFacts, brokers: Brokers): boolean {
-  const [needed, neededAfter] = [Math.min(before.minIsr, replicas.length), Math.min(after.minIsr, replicas.length)]
+  const neededBy = (guarantees: Guarantees): number => Math.min(minIsrWith(guarantees, replicas.length), replicas.length)
+  const [needed, neededAfter] = [neededBy(before), neededBy(after)]
   if (leader === null || isr.length < needed || neededAfter <= needed) return false
   // A broker that has just died is listed in ISRs until its session expires.
   return isr.filter((id) => brokers.has(id)).length < neededAfter
 }
 
 function weakenings({ before, after }: Change<Guarantees>, replicaCount: number): Situation[] {
-  const [was, is] = [toleratedFailures(replicaCount, before.minIsr), toleratedFailures(replicaCount, after.minIsr)]
+  const toleratedBy = (guarantees: Guarantees) => toleratedFailures(replicaCount, minIsrWith(guarantees, replicaCount))
+  const [was, is] = [toleratedBy(before), toleratedBy(after)]
   const situations: Situation[] = []
   if (was.writes > 0 && is.writes === 0) situations.push('no-spare-replica')
   if (was.records > 0 && is.records === 0) situations.push('single-copy')

@@ -361,10 +361,9 @@ export const logEvents = {
     'replica-moves-ended': 'Automatic reassignments have completed, or were cancelled for the given reason.',
     'replica-repair-blocked': 'The replicas of a lost broker cannot be replaced. The line gives the reason and the remedy.',
     'controller-unreachable': 'Most brokers send no heartbeats to the active controller, so it resigns.',
-    'durability-default-stored':
-      'A new cluster has stored `log.flush.interval.messages=1` for all brokers, because of `odradek.durability.default`.',
     'durability-default-removed':
       "The active controller's configuration overrides the durability with which the cluster was created. A power loss can now lose acknowledged records.",
+    'min-isr-stored': 'The controller has replaced the cluster-wide `min.insync.replicas`, because the stored value was only a default.',
     'bootstrap-records-missing': 'A new cluster starts without the feature levels and SCRAM users of a storage format.',
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',

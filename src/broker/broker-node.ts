@@ -219,7 +219,7 @@ export class BrokerNode {
 
   /** The topic's effective `min.insync.replicas`. */
   minIsrOf(topic: string): number {
-    return this.parts.context.settings.of(topic).topic.minInsyncReplicas
+    return this.parts.context.settings.minIsrOf(topic)
   }
 
   /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */

@@ -25,7 +25,6 @@ import { zookeeperRows } from './tables/zookeeper.ts'
 import { repairKeys, repairStateKey } from './tables/repair.ts'
 import { demotionKey } from './tables/demotion.ts'
 import { topicProtectionKey } from './tables/internal-topics.ts'
-import { durabilityDefaultKey } from './tables/durability.ts'
 import { clusterNameKey } from './tables/cluster-name.ts'
 
 /** Every key that `server.properties` accepts: those of KafkaConfig and the `odradek.` keys. */
@@ -52,7 +51,6 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   demotionKey,
   topicProtectionKey,
   clusterNameKey,
-  durabilityDefaultKey,
   ...Object.values(repairKeys),
   ...Object.values(objectStoreKeys),
   ...schemaRegistryKeys,

@@ -12,7 +12,7 @@ describe('config rules for the controller', () => {
     assert.equal(rules.topicValue('min.insync.replicas', layer({}), layer({ 'min.insync.replicas': '3' })), '3')
     assert.equal(rules.topicValue('min.insync.replicas', layer({}), layer({})), '2')
     assert.equal(rules.topicValue('unclean.leader.election.enable', layer({}), layer({})), 'false')
-    const entry = rules.topicConfigs(layer({}), layer({})).find((it) => it.name === 'min.insync.replicas')
+    const entry = rules.topicConfigs(layer({}), layer({}), 3).find((it) => it.name === 'min.insync.replicas')
     assert.deepEqual([entry?.value, entry?.configSource], ['2', 4])
   })
 

@@ -7,9 +7,9 @@ import {
   validateClientMetricsConfigs,
   validateTopicConfigs,
 } from './alter.ts'
-import { describeTopic } from './effective.ts'
+import { describeTopic, withReplicationDefaults } from './effective.ts'
 import { validateGroupConfigs } from './group-rules.ts'
-import { mergeLayers, noLayer, topicValue } from './layers.ts'
+import { chosenLayers, chosenMinIsr, mergeLayers, noLayer, topicValue } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { topicConfigs } from './topic-configs.ts'
 import { keyOf } from './config-key.ts'
@@ -62,8 +62,13 @@ export function configRules(staticConfig: ConfigLayer) {
       return value === null ? '' : canonical(value, keyOf(topicConfigs, name).type)
     },
 
-    topicConfigs(topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer) {
-      return describeTopic(topicOverrides, { staticConfig, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
+    minIsr(topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer): number | null {
+      return chosenMinIsr(topicOverrides, mergeLayers({ staticConfig, dynamicDefault: clusterDefaults, dynamicBroker: noLayer }))
+    },
+
+    topicConfigs(topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer, replicationFactor: number) {
+      const layers = chosenLayers({ staticConfig, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
+      return withReplicationDefaults(describeTopic(topicOverrides, layers), replicationFactor)
     },
   }
 }

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { topicValue } from './layers.ts'
+import { chosenMinIsr, topicValue } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import type { CleanupPolicy, CompressionType, TopicConfig } from './server-config.ts'
 import { asList, asNumber, type ConfigValue } from './values.ts'
@@ -51,7 +51,7 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     messageTimestampType: value('message.timestamp.type') as TopicConfig['messageTimestampType'],
     minCleanableDirtyRatio: number('min.cleanable.dirty.ratio'),
     minCompactionLagMs: number('min.compaction.lag.ms'),
-    minInsyncReplicas: number('min.insync.replicas'),
+    minInsyncReplicas: chosenMinIsr(topic, broker),
     retentionBytes: number('retention.bytes'),
     retentionMs: number('retention.ms'),
     segmentBytes: number('segment.bytes'),

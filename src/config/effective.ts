@@ -1,5 +1,6 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs } from './broker-configs.ts'
 import { type ConfigKey, type ConfigType, isSensitive } from './config-key.ts'
+import { defaultMinIsr, MIN_ISR } from './default-min-isr.ts'
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { clientMetricsConfigs, groupConfigs, isPublic, serverSynonym, topicConfigs } from './topic-configs.ts'
@@ -88,6 +89,27 @@ export function describeDefaultBroker(dynamicDefault: ConfigLayer): readonly Des
   return [...dynamicDefault].map(([name, value]) => {
     const synonyms = brokerLayerSynonyms(name, layers).filter((it) => it.source === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)
     return described(name, brokerKey(name), value, isReadOnly(name), synonyms)
+  })
+}
+
+const replicationFactorKeys: ReadonlySet<string> = new Set([
+  'default.replication.factor',
+  'offsets.topic.replication.factor',
+  'transaction.state.log.replication.factor',
+  'share.coordinator.state.topic.replication.factor',
+])
+const minIsrKeys: ReadonlySet<string> = new Set([MIN_ISR, 'transaction.state.log.min.isr', 'share.coordinator.state.topic.min.isr'])
+
+/**
+ * The tables have the defaults for three replicas. This returns the entries with the defaults that apply to a topic, or to the next topic of
+ * a cluster, because tools compare them with the replicas, or send them in CreateTopics.
+ */
+export function withReplicationDefaults(configs: readonly DescribedConfig[], replicationFactor: number): readonly DescribedConfig[] {
+  return configs.map((config) => {
+    if (!replicationFactorKeys.has(config.name) && !minIsrKeys.has(config.name)) return config
+    const value = String(minIsrKeys.has(config.name) ? defaultMinIsr(replicationFactor) : replicationFactor)
+    const synonyms = config.synonyms.map((it) => (it.source === ConfigSource.DEFAULT_CONFIG ? { ...it, value } : it))
+    return { ...config, synonyms, value: config.configSource === ConfigSource.DEFAULT_CONFIG ? value : config.value }
   })
 }
 

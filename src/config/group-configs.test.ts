@@ -36,7 +36,7 @@ describe('group coordinator configuration', () => {
     assert.equal(defaults.groupConsumerMigrationPolicy, 'bidirectional')
     assert.equal(defaults.offsetsRetentionMs, 7 * 24 * 3_600_000)
     assert.equal(defaults.offsetsTopicNumPartitions, 50)
-    assert.equal(defaults.offsetsTopicReplicationFactor, 3)
+    assert.equal(defaults.offsetsTopicReplicationFactor, null, 'the controller counts the hosts')
     assert.equal(defaults.groupMaxSize, 2147483647)
   })
 

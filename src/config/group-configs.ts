@@ -54,7 +54,7 @@ export interface GroupConfigs {
   /** The codec id in a batch's attributes: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
   readonly offsetsTopicCompressionCodec: number
   readonly offsetsTopicNumPartitions: number
-  readonly offsetsTopicReplicationFactor: number
+  readonly offsetsTopicReplicationFactor: number | null
   readonly offsetsTopicSegmentBytes: number
 }
 
@@ -101,7 +101,7 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
     offsetsRetentionCheckIntervalMs: values.number('offsets.retention.check.interval.ms'),
     offsetsTopicCompressionCodec: values.number('offsets.topic.compression.codec'),
     offsetsTopicNumPartitions: values.number('offsets.topic.num.partitions'),
-    offsetsTopicReplicationFactor: values.number('offsets.topic.replication.factor'),
+    offsetsTopicReplicationFactor: values.numberIfSet('offsets.topic.replication.factor'),
     offsetsTopicSegmentBytes: values.number('offsets.topic.segment.bytes'),
   }
 }

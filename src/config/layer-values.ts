@@ -34,6 +34,11 @@ export class LayerValues {
     return asNumber(value)
   }
 
+  /** For a key whose default depends on the cluster. */
+  numberIfSet(name: string): number | null {
+    return this.has(name) ? this.number(name) : null
+  }
+
   boolean(name: string): boolean {
     return this.value(name) === true
   }

@@ -1,8 +1,9 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs, listenerOverride } from './broker-configs.ts'
 import { type ConfigKey, keyOf } from './config-key.ts'
+import { MIN_ISR, withoutDefaultMinIsr } from './default-min-isr.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { fromSynonym, topicConfigs, topicSynonyms } from './topic-configs.ts'
-import { canonical, type ConfigValue, parseValue } from './values.ts'
+import { asNumber, canonical, type ConfigValue, parseValue } from './values.ts'
 
 /** The sources of a broker's configuration, highest precedence first. */
 export interface BrokerLayers {
@@ -24,11 +25,21 @@ export function brokerKey(name: string): ConfigKey | undefined {
   return override === undefined ? undefined : brokerConfigs.get(override.name)
 }
 
+/** The layers without the default that the controller has stored, and without the value in a file that it overrides. */
+export function chosenLayers({ dynamicBroker, dynamicDefault, staticConfig }: BrokerLayers): BrokerLayers {
+  return {
+    dynamicBroker,
+    dynamicDefault: withoutDefaultMinIsr(dynamicDefault, dynamicDefault),
+    staticConfig: withoutDefaultMinIsr(staticConfig, dynamicDefault),
+  }
+}
+
 /**
  * Merges the three layers. A dynamic value removes its synonyms from lower layers, so that none of them can shadow it
  * (DynamicBrokerConfig.overrideProps).
  */
-export function mergeLayers(layers: BrokerLayers): ConfigLayer {
+export function mergeLayers(stored: BrokerLayers): ConfigLayer {
+  const layers = chosenLayers(stored)
   const out = new Map(layers.staticConfig)
   for (const layer of [layers.dynamicDefault, layers.dynamicBroker]) {
     // A value for one listener does not replace the general value.
@@ -73,4 +84,10 @@ export function topicValue(topic: ConfigLayer, broker: ConfigLayer, name: string
   const fallback = key.default ?? null
   const last = fallback === null ? null : parseValue(key, fallback)
   return last !== null && 'value' in last ? last.value : null
+}
+
+/** A topic's `min.insync.replicas`. Null if no layer sets it, so that `defaultMinIsr` applies. */
+export function chosenMinIsr(topic: ConfigLayer, broker: ConfigLayer): number | null {
+  const value = topic.has(MIN_ISR) || broker.has(MIN_ISR) ? topicValue(topic, broker, MIN_ISR) : null
+  return value === null ? null : asNumber(value)
 }

@@ -3,6 +3,7 @@ import { withAdaptedDefaults, withSafeHeartbeat } from './adapted-defaults.ts'
 import { authorizerConfigOf, authorizerKeys, warnAboutAuthorizer } from './authorizer-configs.ts'
 import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-configs.ts'
 import { checkIdGeneration, isBrokerIdKey, noBrokerId } from './broker-id-configs.ts'
+import { formerDurabilityKey, migrateDurabilityChoice } from './durability-choice.ts'
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer } from './layers.ts'
 import { type Addresses, parseProtocolMap } from './listeners.ts'
 import { dialledControllerListener } from './node-security.ts'
@@ -128,6 +129,8 @@ function collect(
     lines.set(name, line)
     staticConfig.set(name, normalized(name, value))
   }
+  const migration = migrateDurabilityChoice(staticConfig)
+  if (migration !== null) warnings.push({ line: lines.get(formerDurabilityKey) ?? 0, name: formerDurabilityKey, message: migration })
   const { names, reason } = keysOfOtherMode(staticConfig)
   for (const name of names) {
     staticConfig.delete(name)

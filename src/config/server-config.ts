@@ -107,7 +107,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly metadataLogMaxRecordBytesBetweenSnapshots: number
   readonly metadataLogMaxSnapshotIntervalMs: Millis
 
-  readonly defaultReplicationFactor: number
+  /** Null if it is not set, like the replication factors of the internal topics. The controller then counts the hosts. */
+  readonly defaultReplicationFactor: number | null
   readonly numPartitions: number
   readonly autoCreateTopicsEnable: boolean
   readonly isolationDetectionEnable: boolean
@@ -248,7 +249,8 @@ export interface TopicConfig extends TopicTiering {
   readonly messageTimestampType: 'CreateTime' | 'LogAppendTime'
   readonly minCleanableDirtyRatio: number
   readonly minCompactionLagMs: Millis
-  readonly minInsyncReplicas: number
+  /** Null if it is not set; see `minIsrOf`. */
+  readonly minInsyncReplicas: number | null
   /** -1 means no limit. */
   readonly retentionBytes: number
   /** -1 means no limit. */

@@ -7,10 +7,10 @@ export interface ShareCoordinatorConfigs {
   readonly shareCoordinatorLoadBufferSize: number
   readonly shareCoordinatorSnapshotUpdateRecordsPerSnapshot: number
   readonly shareCoordinatorStateTopicCompressionCodec: number
-  readonly shareCoordinatorStateTopicMinIsr: number
+  readonly shareCoordinatorStateTopicMinIsr: number | null
   readonly shareCoordinatorStateTopicNumPartitions: number
   readonly shareCoordinatorStateTopicPruneIntervalMs: Millis
-  readonly shareCoordinatorStateTopicReplicationFactor: number
+  readonly shareCoordinatorStateTopicReplicationFactor: number | null
   readonly shareCoordinatorStateTopicSegmentBytes: number
   readonly shareCoordinatorWriteTimeoutMs: Millis
 }
@@ -22,10 +22,10 @@ export function shareCoordinatorConfigsOf(values: ServerValues): ShareCoordinato
     shareCoordinatorLoadBufferSize: values.number('share.coordinator.load.buffer.size'),
     shareCoordinatorSnapshotUpdateRecordsPerSnapshot: values.number('share.coordinator.snapshot.update.records.per.snapshot'),
     shareCoordinatorStateTopicCompressionCodec: values.number('share.coordinator.state.topic.compression.codec'),
-    shareCoordinatorStateTopicMinIsr: values.number('share.coordinator.state.topic.min.isr'),
+    shareCoordinatorStateTopicMinIsr: values.numberIfSet('share.coordinator.state.topic.min.isr'),
     shareCoordinatorStateTopicNumPartitions: values.number('share.coordinator.state.topic.num.partitions'),
     shareCoordinatorStateTopicPruneIntervalMs: values.number('share.coordinator.state.topic.prune.interval.ms'),
-    shareCoordinatorStateTopicReplicationFactor: values.number('share.coordinator.state.topic.replication.factor'),
+    shareCoordinatorStateTopicReplicationFactor: values.numberIfSet('share.coordinator.state.topic.replication.factor'),
     shareCoordinatorStateTopicSegmentBytes: values.number('share.coordinator.state.topic.segment.bytes'),
     shareCoordinatorWriteTimeoutMs: values.number('share.coordinator.write.timeout.ms'),
   }

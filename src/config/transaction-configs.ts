@@ -7,9 +7,9 @@ export interface TransactionConfigs {
   readonly transactionalIdExpirationMs: Millis
   readonly transactionRemoveExpiredTransactionCleanupIntervalMs: Millis
   readonly transactionStateLogLoadBufferSize: number
-  readonly transactionStateLogMinIsr: number
+  readonly transactionStateLogMinIsr: number | null
   readonly transactionStateLogNumPartitions: number
-  readonly transactionStateLogReplicationFactor: number
+  readonly transactionStateLogReplicationFactor: number | null
   readonly transactionStateLogSegmentBytes: number
 }
 
@@ -20,9 +20,9 @@ export function transactionConfigsOf(values: ServerValues): TransactionConfigs {
     transactionalIdExpirationMs: values.number('transactional.id.expiration.ms'),
     transactionRemoveExpiredTransactionCleanupIntervalMs: values.number('transaction.remove.expired.transaction.cleanup.interval.ms'),
     transactionStateLogLoadBufferSize: values.number('transaction.state.log.load.buffer.size'),
-    transactionStateLogMinIsr: values.number('transaction.state.log.min.isr'),
+    transactionStateLogMinIsr: values.numberIfSet('transaction.state.log.min.isr'),
     transactionStateLogNumPartitions: values.number('transaction.state.log.num.partitions'),
-    transactionStateLogReplicationFactor: values.number('transaction.state.log.replication.factor'),
+    transactionStateLogReplicationFactor: values.numberIfSet('transaction.state.log.replication.factor'),
     transactionStateLogSegmentBytes: values.number('transaction.state.log.segment.bytes'),
   }
 }

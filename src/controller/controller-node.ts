@@ -135,6 +135,8 @@ export class ControllerNode {
       adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
       stallExclusionMaxMs: config.brokerStallExclusionMaxMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
+      voterCount: Math.max(config.controllerQuorumVoters.length, config.controllerQuorumBootstrapServers.length),
+      staticVoters: config.controllerQuorumVoters.map((it) => it.id),
       defaultPartitions: config.numPartitions,
       hasAuthorizer: hasAuthorizer(config),
       staticConfig: config.staticConfig,

@@ -1,8 +1,8 @@
+import { minIsrOriginKey } from '../config/default-min-isr.ts'
 import type { ConfigLayer } from '../config/primitives.ts'
 import { isConsoleLoginKey } from './console-logins.ts'
 import { isDeletedEpochsKey } from './deleted-epochs.ts'
 import { lastBackupsKey } from './last-backups.ts'
-import { createdDurableKey } from './created-durable.ts'
 import { isMirrorKey } from './mirrors.ts'
 import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
@@ -17,7 +17,7 @@ export function isControllerKey(name: string): boolean {
     isDeletedEpochsKey(name) ||
     isConsoleLoginKey(name) ||
     name === schemaIdsKey ||
-    name === createdDurableKey ||
+    name === minIsrOriginKey ||
     name === lastBackupsKey
   )
 }

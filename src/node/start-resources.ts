@@ -11,6 +11,7 @@ import type { Millis } from '../base/units.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
 import { withLocalRoute } from '../broker/channels/local-route.ts'
 import { interBrokerSecurity } from '../config/node-security.ts'
+import { isLoopbackHost } from '../config/listeners.ts'
 import { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import { clientIdOf } from '../protocol/senders.ts'
@@ -60,7 +61,9 @@ async function create({ log }: Ports, client: AdminClient, path: string, isSingl
 function isSingleBroker({ config, metadata }: BrokerNode): boolean {
   const controllers = Math.max(config.controllerQuorumVoters.length, config.controllerQuorumBootstrapServers.length)
   const brokers = Math.max(config.serverBrokers.count, [...metadata.image.brokers.all()].length)
-  return Math.max(config.offsetsTopicReplicationFactor, controllers, brokers) === 1
+  // No other host can reach such a controller.
+  const isClosed = config.processRoles.includes('controller') && config.controllerQuorumVoters.some((it) => isLoopbackHost(it.host))
+  return Math.max(config.offsetsTopicReplicationFactor ?? (isClosed ? 1 : Infinity), controllers, brokers) === 1
 }
 
 function clientOf(ports: Ports, { config, view }: BrokerNode, signal: AbortSignal): AdminClient {

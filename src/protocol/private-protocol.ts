@@ -305,6 +305,11 @@ export const privateFields = {
     operation: restoreRights,
   },
   StagedOffsets: { messages: ['AlterReplicaLogDirsResponse'], sender: 'broker', meaning: 'The result of StageOffsets.' },
+  DefaultReplication: {
+    messages: ['CreateTopicsRequest'],
+    sender: 'broker',
+    meaning: 'The internal topic may get fewer replicas if the cluster has fewer hosts.',
+  },
   MinIsr: {
     messages: ['AlterPartitionResponse'],
     sender: 'controller',

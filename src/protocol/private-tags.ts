@@ -51,6 +51,7 @@ export const privateTags = {
   StagedOffsets: 21_405,
   MinIsr: 21_502,
   StoredPosition: 21_503,
+  DefaultReplication: 21_504,
   ClientFindings: 21_600,
   ShareStateVersion: 21_601,
   ElectionHorizon: 21_602,

@@ -107,7 +107,7 @@ test('an export has the declared values, and plans no change', async () => {
   await ends(apply(JSON.stringify(declared), '--yes'), 0, /Applied/)
   await cli.ok(['quota', 'set', '--client-id', '${app}', 'producer_byte_rate=1024'])
   const { stdout, stderr } = await cli.run('export')
-  assert.match(stderr, /^Warning: Omitted the cluster-wide setting min\.insync\.replicas=1, .*\nWarning: Omitted.*\$\{app\}/)
+  assert.match(stderr, /^Warning: Omitted .*\$\{app\}/)
   const exported = parse(stdout, { version: '1.1' })
   for (const [name, topic] of Object.entries(declared.topics)) assert.deepEqual(exported.topics[name], topic)
   assert.deepEqual([exported.queues, exported.quotas], [declared.queues, declared.quotas])

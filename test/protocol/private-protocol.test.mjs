@@ -95,6 +95,7 @@ const pinnedTags = {
   StageOffsets: 21_404,
   StagedOffsets: 21_405,
   MinIsr: 21_502,
+  DefaultReplication: 21_504,
   StoredPosition: 21_503,
   ClientFindings: 21_600,
   ShareStateVersion: 21_601,

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/units.ts'
-import { isInternalTopic, OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import {
   coordinatorReplicationSettings,
   defaultReplicationSetting,
@@ -51,13 +51,6 @@ function* brokerRisks({ liveBrokers, brokers, topics }: ClusterSettings): Iterab
     if (!topics.some((it) => it.name === name)) yield* shortage(level, 'internal-topic', setting)
   }
   yield* shortage('warning', 'default-replication-factor', defaultReplicationSetting)
-  yield* risk(
-    'warning',
-    'default-min-isr',
-    (of) => of('default.replication.factor') >= 3 && of('min.insync.replicas') === 1,
-    'new topics get 3 or more replicas with min.insync.replicas=1, so an acknowledged record may exist on one broker only',
-    'Set min.insync.replicas=2 for the cluster.',
-  )
 }
 
 function* topicRisks({ liveBrokers, topics }: ClusterSettings): Iterable<Finding> {
@@ -93,12 +86,5 @@ function* topicRisks({ liveBrokers, topics }: ClusterSettings): Iterable<Finding
     (it) => it.replicationFactor > 1 && it.configs.get('unclean.leader.election.enable') === 'true',
     'with unclean leader election can lose acknowledged records',
     'Set unclean.leader.election.enable=false on these topics.',
-  )
-  const hasDurableTopic = topics.some((it) => !it.name.startsWith('_') && it.configs.get('flush.messages') === '1')
-  yield* risk(
-    'coordinator-not-durable',
-    (it) => hasDurableTopic && isInternalTopic(it.name) && Number(it.configs.get('flush.messages')) > 1,
-    'with the offsets, transactions or queue state of durable topics are not durable. After a power loss they can lose records, and wait for every replica',
-    'Set flush.messages=1 on these topics.',
   )
 }

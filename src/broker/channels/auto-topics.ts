@@ -1,6 +1,5 @@
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Millis } from '../../base/units.ts'
-import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { creatableTimerTopic, mayHaveTimers, queueOfTimerName } from '../../metadata/timer-topics.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -10,9 +9,10 @@ import { timersTag } from '../../protocol/queues/holds-timers.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../network/server/handlers.ts'
-import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
+import { SCHEMAS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { waitAtMost, waitUntil } from '../../base/concurrency/bounded-waits.ts'
+import { controllerDefault, creatableTopic } from './creatable-topics.ts'
 import { CreationObstacles, type Obstacle, type Refusal } from './creation-obstacles.ts'
 import { forward, type ForwardingContext } from './forwarding.ts'
 
@@ -21,8 +21,6 @@ const topicsPerRequestMax = 100
 const topicsInFlightMax = 1000
 /** Counts from the start of a creation, so an unreachable controller delays only the requests that arrive in this time. */
 export const creationWaitMsMax: Millis = 1_000
-/** As a partition count or replication factor in CreateTopics, this selects the controller's default (KIP-464). */
-const controllerDefault = -1
 const clusterMetadataTopic = '__cluster_metadata'
 /** Every starting client triggers creation of its coordinator's topic, so retries and warnings after a failure are rate-limited. */
 const coordinatorTopicRetryMs: Millis = 250
@@ -69,7 +67,7 @@ export class AutoTopicCreator {
 
   /** Whether the queue has a usable timer topic, or can get one. */
   mayHaveTimers(queue: string): boolean {
-    return mayHaveTimers(this.broker.image, queue, this.broker.config.transactionStateLogReplicationFactor)
+    return mayHaveTimers(this.broker.image, queue, this.broker.config.transactionStateLogReplicationFactor ?? 1)
   }
 
   private start(names: readonly string[], context: RequestContext | null): void {
@@ -167,93 +165,4 @@ function reasonOf(name: string, errorCode: number, message: string | null): stri
 /** As in Kafka, the controller's throttle time does not apply to the Metadata request that caused the creation. */
 function creationContext({ throttle: _throttle, ...context }: RequestContext): RequestContext {
   return { ...context, apiVersion: apis.createTopics.versionMax }
-}
-
-/** One topic of a CreateTopics request. */
-interface CreatableTopic {
-  readonly name: string
-  readonly numPartitions: number
-  readonly replicationFactor: number
-  readonly assignments: readonly []
-  readonly configs: readonly { readonly name: string; readonly value: string }[]
-}
-
-/**
- * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
- * GroupCoordinatorService.groupMetadataTopicConfigs, and `__transaction_state` those of TransactionCoordinator.transactionStateTopicConfigs.
- * Other topics get the defaults that this broker's file sets, or else the controller's.
- */
-export function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
-  if (name === SCHEMAS_TOPIC && config.schemaRegistryListener !== null) return schemasTopic(config)
-  if (name === TRANSACTIONS_TOPIC) return transactionsTopic(config)
-  if (name === SHARE_STATE_TOPIC) return shareStateTopic(config)
-  if (name !== OFFSETS_TOPIC) {
-    const numPartitions = config.staticConfig.has('num.partitions') ? config.numPartitions : controllerDefault
-    const replicationFactor = config.staticConfig.has('default.replication.factor') ? config.defaultReplicationFactor : controllerDefault
-    return { name, numPartitions, replicationFactor, assignments: [], configs: [] }
-  }
-  return {
-    name,
-    numPartitions: config.offsetsTopicNumPartitions,
-    replicationFactor: config.offsetsTopicReplicationFactor,
-    assignments: [],
-    configs: [
-      { name: 'cleanup.policy', value: 'compact' },
-      { name: 'compression.type', value: 'producer' },
-      { name: 'segment.bytes', value: String(config.offsetsTopicSegmentBytes) },
-    ],
-  }
-}
-
-/**
- * ShareCoordinatorService.shareGroupStateTopicConfigs. The coordinator prunes the topic, so it has no retention. Kafka leaves
- * `retention.bytes` to the broker's default, which would delete live snapshots.
- */
-function shareStateTopic(config: ServerConfig): CreatableTopic {
-  return {
-    name: SHARE_STATE_TOPIC,
-    numPartitions: config.shareCoordinatorStateTopicNumPartitions,
-    replicationFactor: config.shareCoordinatorStateTopicReplicationFactor,
-    assignments: [],
-    configs: [
-      { name: 'cleanup.policy', value: 'delete' },
-      { name: 'compression.type', value: 'producer' },
-      { name: 'min.insync.replicas', value: String(config.shareCoordinatorStateTopicMinIsr) },
-      { name: 'retention.bytes', value: '-1' },
-      { name: 'retention.ms', value: '-1' },
-      { name: 'segment.bytes', value: String(config.shareCoordinatorStateTopicSegmentBytes) },
-    ],
-  }
-}
-
-/** One lost schema can make many records unreadable, and writes are rare, so each is flushed. */
-function schemasTopic({ offsetsTopicReplicationFactor: replicationFactor }: ServerConfig): CreatableTopic {
-  return {
-    name: SCHEMAS_TOPIC,
-    numPartitions: 1,
-    replicationFactor,
-    assignments: [],
-    configs: [
-      { name: 'cleanup.policy', value: 'compact' },
-      { name: 'flush.messages', value: '1' },
-      { name: 'min.insync.replicas', value: replicationFactor >= 3 ? '2' : '1' },
-      { name: 'unclean.leader.election.enable', value: 'false' },
-    ],
-  }
-}
-
-function transactionsTopic(config: ServerConfig): CreatableTopic {
-  return {
-    name: TRANSACTIONS_TOPIC,
-    numPartitions: config.transactionStateLogNumPartitions,
-    replicationFactor: config.transactionStateLogReplicationFactor,
-    assignments: [],
-    configs: [
-      { name: 'cleanup.policy', value: 'compact' },
-      { name: 'compression.type', value: 'uncompressed' },
-      { name: 'min.insync.replicas', value: String(config.transactionStateLogMinIsr) },
-      { name: 'segment.bytes', value: String(config.transactionStateLogSegmentBytes) },
-      { name: 'unclean.leader.election.enable', value: 'false' },
-    ],
-  }
 }

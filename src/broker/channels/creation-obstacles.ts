@@ -1,14 +1,13 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import { joinWaitMs } from '../../controller/state/cluster/node-joins.ts'
 import { usableBrokers } from '../../controller/state/topics/placement.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import { coordinatorReplicationSettings, defaultReplicationSetting, replicaShortage } from '../../protocol/replication-settings.ts'
 
-/** The time in which the next broker of a starting cluster is expected to register. */
-export const registrationWaitMs: Millis = 30_000
 /** A refusal is forgotten when no client has asked for the topic in this time. */
 export const refusalKeptMs: Millis = 300_000
 
@@ -48,7 +47,7 @@ const otherTopics = ''
 /**
  * The reasons why the controller refuses to auto-create the topics that clients have asked this broker for.
  *
- * A replication factor above the registered brokers is lasting once their number has been the same for `registrationWaitMs`. A broker that
+ * A replication factor above the registered brokers is lasting once their number has been the same for `joinWaitMs`. A broker that
  * is away stays registered, so it causes no refusal. A refusal says nothing about another number of brokers, and ends with a change.
  */
 export class CreationObstacles {
@@ -89,7 +88,7 @@ export class CreationObstacles {
     const setting = coordinatorReplicationSettings.get(topic)
     if (isShortage) {
       const { cause, remedy } = replicaShortage(setting ?? defaultReplicationSetting, brokers.count, brokers.counted)
-      const isLasting = this.isOnlyNode() || clock.mono() - this.hostsSince >= registrationWaitMs
+      const isLasting = this.isOnlyNode() || clock.mono() - this.hostsSince >= joinWaitMs
       return { message: `${cause}. ${remedy}`, isShortage, isLasting }
     }
     if (setting === undefined) return null

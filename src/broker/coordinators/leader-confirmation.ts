@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
+import { defaultMinIsr } from '../../config/default-min-isr.ts'
 import type { TopicConfig } from '../../config/server-config.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -117,7 +118,10 @@ export class LeaderConfirmer {
     if (missing.length === 0) return 'confirmed'
     const hasLease = deps.clock.mono() < deps.leaseUntil()
     const { minInsyncReplicas, uncleanLeaderElectionEnable } = deps.configOf(partition.topic)
-    const minIsr = Math.min(minInsyncReplicas, followers.length + 1)
+    const minIsr = Math.min(
+      minInsyncReplicas ?? defaultMinIsr(followers.length + 1 - partition.addingReplicas.length),
+      followers.length + 1,
+    )
     // A successor commits only with this many replicas. Without the lease, the known replicas and minimum may be long outdated.
     const committingMin = Math.min(minIsr, followers.length + 1 - partition.addingReplicas.length)
     if (hasLease && missing.length < committingMin && missing.length < followers.length) return 'confirmed'

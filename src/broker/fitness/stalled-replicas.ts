@@ -48,11 +48,11 @@ export class StalledReplicas {
     void this.withdrawals.leave(leaving)
   }
 
-  private factsOf(now: Millis, partition: HostedPartition, { isr }: PartitionImage, probes: ProbeTimes): WaitingReplica {
+  private factsOf(now: Millis, partition: HostedPartition, state: PartitionImage, probes: ProbeTimes): WaitingReplica {
     if (partition.isLeader) return { role: 'leader', probes, flush: partition.replica.flushTimes(now) }
     const { config, view, settings } = this.context
-    const otherMembers = isr.filter((id) => id !== config.nodeId && view.image.brokers.isActive(id)).length
-    return { role: 'follower', probes, otherMembers, minIsr: settings.of(partition.topic).topic.minInsyncReplicas }
+    const otherMembers = state.isr.filter((id) => id !== config.nodeId && view.image.brokers.isActive(id)).length
+    return { role: 'follower', probes, otherMembers, minIsr: settings.minIsrOf(partition.topic, state) }
   }
 
   private log(now: Millis, { directory, name }: HostedPartition, situation: StallSituation): void {

@@ -8,6 +8,9 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import type { Uuid } from '../../base/units.ts'
 import { followsSourceStart } from '../../metadata/mirror-settings.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import type { PartitionImage } from '../../metadata/partition-image.ts'
+import { leaderMinIsrOf, topicReplicationFactor } from '../../metadata/replication-defaults.ts'
+import { defaultMinIsr } from '../../config/default-min-isr.ts'
 import { type AutomaticMove, repairStateOf } from '../../metadata/repair-state.ts'
 
 export interface TopicSettings {
@@ -54,6 +57,13 @@ export class TopicSettingsCache {
       this.byTopic.set(topic, settings)
     }
     return settings
+  }
+
+  /** The effective `min.insync.replicas` of a partition, or of the topic as a whole. */
+  minIsrOf(topic: string, partition?: PartitionImage): number {
+    const chosen = this.of(topic).topic.minInsyncReplicas
+    if (partition !== undefined) return leaderMinIsrOf(chosen, partition)
+    return chosen ?? defaultMinIsr(topicReplicationFactor(this.currentImage(), topic))
   }
 
   /** Whether this broker gets the partition through one of the controller's automatic moves. */

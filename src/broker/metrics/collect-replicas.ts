@@ -78,7 +78,7 @@ function leaderStateOf({ view, settings }: Context, hosted: HostedPartition): Le
   const isr = hosted.replica.isr.length
   // As in Kafka, a replica that a reassignment is still filling does not make the partition under-replicated.
   const replicationFactor = replicas.length - addingReplicas.length
-  const minIsr = Math.min(settings.of(hosted.topic).topic.minInsyncReplicas, replicas.length - copyingReplicas(state).length)
+  const minIsr = Math.min(settings.minIsrOf(hosted.topic, state), replicas.length - copyingReplicas(state).length)
   return {
     isr,
     replicationFactor,

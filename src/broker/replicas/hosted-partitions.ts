@@ -229,7 +229,8 @@ export class HostedPartitions {
     if (this.image.topics.byId(partition.topicId) === undefined) return
     const settings = this.options.settings.of(partition.topic)
     if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
-    partition.configure(settings.log, settings.topic.minInsyncReplicas)
+    const state = this.image.partition(partition.topicId, partition.partition)
+    partition.configure(settings.log, this.options.settings.minIsrOf(partition.topic, state))
     if (tiersOf(partition).awaitsBucket) this.assignCurrent(partition)
   }
 
@@ -363,7 +364,7 @@ export class HostedPartitions {
       addingReplicas: state.addingReplicas,
       removingReplicas: state.removingReplicas,
       copyingReplicas: copyingReplicas(state),
-      minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
+      minInsyncReplicas: this.options.settings.minIsrOf(hosted.topic, state),
       logEndOffset: hosted.log.logEndOffset,
       durableOffset: hosted.durableOffset,
       logStartOffset: hosted.log.logStartOffset,

@@ -40,7 +40,7 @@ export function logEnds(
     // A log that retention has emptied keeps the epoch of its start offset.
     const lastEpoch = endOffset === 0 ? NO_EPOCH : replica.log.epochForOffset(Math.max(logStartOffset, endOffset - 1))
     const isDamaged = isCorrupt || refetched.has(replica.name)
-    const minIsr = settings.of(replica.topic).topic.minInsyncReplicas
+    const minIsr = settings.minIsrOf(replica.topic, state)
     return {
       topicId,
       partition,

@@ -181,7 +181,7 @@ export const groupsRows: readonly ConfigKey[] = [
   }),
   short('offsets.topic.replication.factor', 3, 'high', {
     valid: atLeast(1),
-    does: 'Replication factor of `__consumer_offsets`. Creating the topic fails until this many brokers are available.',
+    does: 'Replication factor of `__consumer_offsets`. If it is not set, three, or the number of hosts if that is lower.',
   }),
   int('offsets.topic.segment.bytes', 104857600, 'high', {
     valid: atLeast(1),

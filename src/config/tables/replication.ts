@@ -4,7 +4,12 @@ import type { ConfigKey } from '../config-key.ts'
 /** Replication and leader election. */
 export const replicationRows: readonly ConfigKey[] = [
   boolean('auto.leader.rebalance.enable', true, 'high', { does: 'Enables periodic election of preferred leaders.' }),
-  int('default.replication.factor', 1, 'medium', { does: 'Default replication factor for a new topic.' }),
+  int('default.replication.factor', 1, 'medium', {
+    ours: 3,
+    because:
+      'A topic with one replica is lost with its disk. If the key is not set and the cluster has fewer than three hosts, a topic gets one replica on each.',
+    does: 'Default replication factor for a new topic. If it is not set, three, or the number of hosts if that is lower.',
+  }),
   int('delete.records.purgatory.purge.interval.requests', 1, 'medium'),
   int('fetch.max.bytes', 57671680, 'medium', {
     valid: atLeast(1024),
@@ -22,7 +27,10 @@ export const replicationRows: readonly ConfigKey[] = [
   int('min.insync.replicas', 1, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(1),
-    does: 'Minimum ISR size for a write with acks=all to succeed. With eligible leader replicas enabled, it can be updated only cluster-wide.',
+    ours: 2,
+    because:
+      'With 1, an acknowledged record can have a single copy. If the key is not set, a partition with fewer than three replicas uses 1.',
+    does: 'Minimum ISR size for a write with acks=all to succeed. If it is not set, 2 with three or more replicas, and otherwise 1. With eligible leader replicas enabled, it can be updated only cluster-wide.',
   }),
   int('num.replica.fetchers', 1, 'high', {
     mode: 'cluster-wide',

@@ -115,7 +115,7 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   }),
   short('share.coordinator.state.topic.min.isr', 2, 'high', {
     valid: atLeast(1),
-    does: '`min.insync.replicas` of `__share_group_state`. Applies when the topic is created.',
+    does: '`min.insync.replicas` of `__share_group_state`. Applies when the topic is created. If it is not set, a topic with fewer than three replicas follows `min.insync.replicas`.',
   }),
   int('share.coordinator.state.topic.num.partitions', 50, 'high', {
     valid: atLeast(1),
@@ -128,7 +128,7 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   }),
   short('share.coordinator.state.topic.replication.factor', 3, 'high', {
     valid: atLeast(1),
-    does: 'Replication factor of `__share_group_state`. Creating the topic fails until this many brokers are available.',
+    does: 'Replication factor of `__share_group_state`. If it is not set, three, or the number of hosts if that is lower.',
   }),
   int('share.coordinator.state.topic.segment.bytes', 104857600, 'high', {
     valid: atLeast(1),

@@ -44,7 +44,9 @@ export const storageRows: readonly ConfigKey[] = [
   long('log.flush.interval.messages', longMax, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(1),
-    does: 'Number of records appended to a log before it is flushed to disk.',
+    ours: 1,
+    because: 'A record that is only in the page cache is lost in a power loss.',
+    does: 'Number of records appended to a log before it is flushed to disk. With 1, a record is fsynced before it is acknowledged.',
   }),
   long('log.flush.interval.ms', null, 'high', {
     mode: 'cluster-wide',

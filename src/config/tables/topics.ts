@@ -27,7 +27,9 @@ export const topicRows: readonly ConfigKey[] = [
   long('file.delete.delay.ms', 60000, 'medium', { valid: atLeast(0) }),
   long('flush.messages', longMax, 'medium', {
     valid: atLeast(1),
-    does: 'Number of records appended to a log before it is flushed to disk.',
+    ours: 1,
+    because: 'It follows `log.flush.interval.messages`.',
+    does: 'Number of records appended to a log before it is flushed to disk. With 1, a record is fsynced before it is acknowledged.',
   }),
   long('flush.ms', longMax, 'medium', { valid: atLeast(0), does: 'Maximum time before appended records are flushed to disk.' }),
   list('follower.replication.throttled.replicas', '', 'medium', {
@@ -77,7 +79,12 @@ export const topicRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Minimum time a record stays uncompacted.',
   }),
-  int('min.insync.replicas', 1, 'medium', { valid: atLeast(1), does: 'Minimum ISR size for a write with acks=all to succeed.' }),
+  int('min.insync.replicas', 1, 'medium', {
+    valid: atLeast(1),
+    ours: 2,
+    because: 'It follows the broker key of the same name.',
+    does: 'Minimum ISR size for a write with acks=all to succeed. If it is not set, 2 with three or more replicas, and otherwise 1.',
+  }),
   // Internal, so that tools which copy every described config to a Kafka cluster keep working.
   long('odradek.remote.upload.max.delay.ms', -1, 'medium', {
     valid: atLeast(-1),

@@ -40,7 +40,7 @@ export const transactionsRows: readonly ConfigKey[] = [
   }),
   int('transaction.state.log.min.isr', 2, 'high', {
     valid: atLeast(1),
-    does: '`min.insync.replicas` of `__transaction_state`. Applies when the topic is created.',
+    does: '`min.insync.replicas` of `__transaction_state`. Applies when the topic is created. If it is not set, a topic with fewer than three replicas follows `min.insync.replicas`.',
   }),
   int('transaction.state.log.num.partitions', 50, 'high', {
     valid: atLeast(1),
@@ -48,7 +48,7 @@ export const transactionsRows: readonly ConfigKey[] = [
   }),
   short('transaction.state.log.replication.factor', 3, 'high', {
     valid: atLeast(1),
-    does: 'Replication factor of `__transaction_state`. Creating the topic fails until this many brokers are available.',
+    does: 'Replication factor of `__transaction_state`. If it is not set, three, or the number of hosts if that is lower.',
   }),
   int('transaction.state.log.segment.bytes', 104857600, 'high', {
     valid: atLeast(1),

@@ -17,6 +17,7 @@ import { UnconfirmedShrinks } from './brokers/unconfirmed-shrinks.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController, unregisterController } from './cluster/controllers.ts'
+import { NodeJoins } from './cluster/node-joins.ts'
 import { updateFeatures } from './cluster/features.ts'
 import { commandsWhileFrozen, frozenMessage, TimelineReports, removeInactiveFromIsrs, startTerm } from './cluster/timeline-conflicts.ts'
 import { allocateProducerIds } from './cluster/producer-ids.ts'
@@ -24,6 +25,7 @@ import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCom
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import { changesMinIsr } from './configs/min-isr.ts'
+import { isStoredMinIsrOutdated, updateStoredMinIsr } from './configs/stored-min-isr.ts'
 import { expectedRecords } from './expected-records.ts'
 import { alterMirror } from './mirrors/alter-mirror.ts'
 import { updateMirrorTopics } from './mirrors/update-mirror-topics.ts'
@@ -108,6 +110,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private readonly observer: ControllerObserver | undefined
   private drain: MaintenanceDrain | null = null
   private readonly transfers = new UnconfirmedTransfers()
+  private readonly joins = new NodeJoins(this.image)
   private readonly recovery: UncleanRecovery
   private isActive = false
   /** A blocked broker may be fenced and still be in ISRs. */
@@ -137,6 +140,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       transferReadiness: new Map(),
       transfers: this.transfers,
       restores: new OpenRestores(image, entropy),
+      joins: this.joins,
       timelineReports: new TimelineReports(image),
       topicRules: new Map(),
       nextOffset: 0,
@@ -189,6 +193,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.drain?.maybeSchedule(now)
     const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
     this.transfers.onDecided(this.state, now, command, out)
+    this.joins.onDecided(out)
     if (this.state.index.reassigning.size > 0 && changesMinIsr(out)) this.nextCompletionRound = now
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
@@ -232,6 +237,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   private newBatch(now: Millis): RecordBatch {
     this.state.fitness.stalls.advanceTo(now)
+    this.joins.advanceTo(now)
     if (this.state.topicRules.size > 0) this.state.topicRules.clear()
     return new RecordBatch(this.image.metadataVersion)
   }
@@ -263,6 +269,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.transfers.clear()
     this.state.timelineReports.begin(now)
     this.state.restores.clear()
+    this.joins.beginTerm()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.drain = new MaintenanceDrain(this.state)
     this.isActive = true
@@ -290,6 +297,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     if (isFrozen(this.image)) return timelineReports.nextReleaseAt
     if (this.hasInactiveIsrMembers) return 0
     if (failover.isRunning) return failover.nextSliceAt
+    if (isStoredMinIsrOutdated(this.state)) return 0
     return Math.min(
       timelineReports.nextReleaseAt,
       this.nextExpiry()?.at ?? NEVER,
@@ -329,6 +337,9 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     } else if (failover.isRunning) {
       if (hasExpired) failover.expedite()
       continueFailover(this.state, now, out)
+    } else if (isStoredMinIsrOutdated(this.state)) {
+      updateStoredMinIsr(this.state, out, this.observer?.log)
+      this.nextCompletionRound = now
     } else if (hasExpired) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       const isExtended = late > lateWakeMsMin && sessions.extendForOwnStall(late, expired.id)

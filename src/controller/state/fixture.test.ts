@@ -50,6 +50,8 @@ export class TestController {
       readonly given?: ReadonlyMap<string, string>
       /** Bootstraps the cluster with ELR enabled. */
       readonly elr?: boolean
+      /** The log that an earlier controller has written. */
+      readonly stored?: readonly MetadataRecord[]
     } = {},
   ) {
     this.prng = new Prng(options.seed ?? 1)
@@ -66,6 +68,8 @@ export class TestController {
       create: () => new ControllerStateMachine(this.settings, rules, this.prng),
       refuse: ControllerStateMachine.refuse,
     })
+    const { stored = [] } = options
+    if (stored.length > 0) this.host.onCommitted(0, this.append(stored), () => stored)
     this.lead(options.elr === true ? [METADATA_VERSION, ELR_VERSION] : null)
   }
 

@@ -5,7 +5,8 @@ import { ControllerTrace } from './trace-fixture.test.ts'
 
 /** Brokers 1 to 4, and topic t with one partition on 1, 2 and 3. Broker 1 is the leader, and `min.insync.replicas` is 2. */
 const withTopic = (): ControllerTrace =>
-  ControllerTrace.of([1, 2, 3, 4], (controller) => controller.createTopic('t', [[1, 2, 3]], { 'min.insync.replicas': '2' }))
+  // A durable topic also records its last ISR, which `eligible-leaders.test.ts` covers.
+  ControllerTrace.of([1, 2, 3, 4], (controller) => controller.createTopic('t', [[1, 2, 3]], { 'flush.messages': '1000' }))
 
 function alterIsr(trace: ControllerTrace, text: string, isr: readonly number[], options?: Parameters<TestController['alterIsr']>[2]): void {
   trace.step(text, () => errorName(trace.controller.alterIsr('t', isr, options).errorCode ?? -1))
@@ -36,7 +37,7 @@ test('Golden trace of a broker that registers, catches up and restarts', () => {
   < INCONSISTENT_CLUSTER_ID
 > 0 ms: 2 registers
   log: register broker 2
-  < broker epoch 5
+  < broker epoch 6
 > 0 ms: 2 has not replayed its registration
   < fenced
 > 0 ms: 2 has replayed it, but is still loading its logs
@@ -49,7 +50,7 @@ test('Golden trace of a broker that registers, catches up and restarts', () => {
 > 0 ms: the first process misses three heartbeats
 > 600 ms: the second process registers again
   log: register broker 2
-  < broker epoch 7
+  < broker epoch 8
 > 600 ms: the first process sends a heartbeat
   < STALE_BROKER_EPOCH
 > 600 ms: the second process is ready
@@ -120,7 +121,7 @@ test('Golden trace of elections as the replicas fail one after another', () => {
 > 1400 ms: 1 restarts, and may have lost data
   log: register broker 1
   log: skip to producer id 10000000
-  < broker epoch 20
+  < broker epoch 21
 > 1400 ms: 1 is ready, but may lack acknowledged records
   log: unfence broker 1
   < unfenced
@@ -164,7 +165,7 @@ test('Golden trace of ISR changes that the leader proposes', () => {
 > 0 ms: 3 restarts, and may have lost data
   log: register broker 3
   log: skip to producer id 10000000
-  < broker epoch 16
+  < broker epoch 17
 > 0 ms: 3 is ready
   log: unfence broker 3
   < unfenced

@@ -1,5 +1,5 @@
 import { adaptiveTimeoutMaxMsDefault } from '../../base/adaptive-timeout.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import { type FeatureRange, supportedFeatures } from '../../metadata/supported-features.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
 import { defaultSessionTimes } from '../../config/session-times.ts'
@@ -18,8 +18,12 @@ export interface ControllerSettings {
   readonly stallExclusionMaxMs: Millis
   /** `odradek.adaptive.timeout.max.ms` */
   readonly adaptiveTimeoutMaxMs: Millis
-  /** `default.replication.factor` */
-  readonly defaultReplicationFactor: number
+  /** `default.replication.factor`; null if it is not set. */
+  readonly defaultReplicationFactor: number | null
+  /** The controllers that `controller.quorum.voters` or `controller.quorum.bootstrap.servers` lists; 0 with ZooKeeper. */
+  readonly voterCount: number
+  /** The ids in `controller.quorum.voters`. */
+  readonly staticVoters: readonly NodeId[]
   /** `num.partitions` */
   readonly defaultPartitions: number
   /** `delete.topic.enable` */
@@ -47,7 +51,9 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
   ...defaultSessionTimes,
   stallExclusionMaxMs: stallExclusionMaxMsDefault,
   adaptiveTimeoutMaxMs: adaptiveTimeoutMaxMsDefault,
-  defaultReplicationFactor: 1,
+  defaultReplicationFactor: null,
+  voterCount: 1,
+  staticVoters: [],
   defaultPartitions: 1,
   deleteTopicEnable: true,
   hasAuthorizer: false,

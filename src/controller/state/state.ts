@@ -17,6 +17,7 @@ import {
 } from '../../metadata/partition-image.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { MetadataRecord, RecordDraft, RecordType } from '../../metadata/record-types.ts'
+import { minIsrOf } from '../../metadata/replication-defaults.ts'
 import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { ELR_VERSION } from '../../metadata/supported-features.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
@@ -52,6 +53,8 @@ export interface ControllerState {
   readonly transfers: { awaitsLeaderOf(partition: PartitionImage): boolean }
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
+  /** `NodeJoins` implements it. */
+  readonly joins: { readonly isRecent: boolean }
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */
@@ -59,8 +62,8 @@ export interface ControllerState {
 }
 
 export interface TopicRules {
-  /** The effective `min.insync.replicas`. */
-  readonly minIsr: number
+  /** `min.insync.replicas`, or null if it is not set. `minIsrOf` gives the value of a partition. */
+  readonly chosenMinIsr: number | null
   /** The effective `unclean.leader.election.enable`. */
   readonly uncleanElection: boolean
   /** `flush.messages` is 1. That does not show how the brokers wrote the existing records. */
@@ -92,7 +95,8 @@ export function changeContext(
   partition: PartitionImage,
   isActive: (broker: NodeId) => boolean = (broker) => state.image.brokers.isActive(broker),
 ): ChangeContext {
-  const { minIsr, durable } = topicRules(state, topic)
+  const { chosenMinIsr, durable } = topicRules(state, topic)
+  const minIsr = minIsrOf(chosenMinIsr, partition)
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,
@@ -195,7 +199,7 @@ export function topicRules(state: ControllerState, { name }: TopicImage): TopicR
   // The controller alone decides on unclean elections, so its own dynamic configuration counts. The other rules must match the leaders'.
   const own = configs.of(ResourceType.BROKER, String(state.settings.nodeId))
   const found = {
-    minIsr: Number(value('min.insync.replicas')),
+    chosenMinIsr: state.rules.minIsr(configs.ofTopic(name), configs.clusterDefaults()),
     uncleanElection: value(UNCLEAN_ELECTION, own.has(UNCLEAN_ELECTION) ? own : configs.clusterDefaults()) === 'true',
     durable: value('flush.messages') === '1',
   }

@@ -8,8 +8,10 @@ import {
   describeDefaultBroker,
   describeGroup,
   describeTopic,
+  withReplicationDefaults,
 } from '../../config/effective.ts'
-import type { BrokerLayers } from '../../config/layers.ts'
+import { hostCount, replicationFactorFor, topicReplicationFactor } from '../../metadata/replication-defaults.ts'
+import { type BrokerLayers, chosenLayers } from '../../config/layers.ts'
 import { isValidTopicName } from '../../log/directory-names.ts'
 import { BROKER_HOSTS, formatHosts } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -100,14 +102,17 @@ function refused(message: string): Found {
 function describeTopicResource(node: DescribedNode, name: string): Found {
   if (!isValidTopicName(name)) return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `Topic name is invalid: '${name}'` }
   if (node.image.topics.byName(name) === undefined) return { error: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: null }
-  return { configs: describeTopic(withoutControllerKeys(node.image.configs.ofTopic(name)), node.layers) }
+  const configs = describeTopic(withoutControllerKeys(node.image.configs.ofTopic(name)), chosenLayers(node.layers))
+  return { configs: withReplicationDefaults(configs, topicReplicationFactor(node.image, name)) }
 }
 
 function describeBrokerResource(node: DescribedNode, name: string): Found {
-  const dynamicDefault = withoutControllerKeys(node.layers.dynamicDefault)
+  const layers = chosenLayers(node.layers)
+  const dynamicDefault = withoutControllerKeys(layers.dynamicDefault)
   if (name === '') return { configs: describeDefaultBroker(dynamicDefault) }
   const problem = brokerNameProblem(name, node.brokerId, ' or empty string,')
-  return problem === null ? { configs: describeBroker({ ...node.layers, dynamicDefault }) } : refused(problem)
+  if (problem !== null) return refused(problem)
+  return { configs: withReplicationDefaults(describeBroker({ ...layers, dynamicDefault }), replicationFactorFor(hostCount(node.image))) }
 }
 
 function describeLoggerResource(node: DescribedNode, log: Log, name: string): Found {

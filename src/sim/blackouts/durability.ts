@@ -5,6 +5,7 @@ import { eventually } from '../combined/context.ts'
 import { command, shuffled, someOf, stopNode, waitFor } from '../restores/context.ts'
 import type { BlackoutsContext } from './context.ts'
 import { brokerFlushKey } from './options.ts'
+import { neverFlush } from '../without-fsync.ts'
 
 /** Brokers get this long to receive a dynamic change, and to flush their existing data. */
 const propagationMs: Millis = 300
@@ -68,8 +69,8 @@ export class Durability {
     const { world, options } = this.context
     if (options.setting !== 'static') return
     const staticConfig = new Map(world.node(id).config.staticConfig)
-    if (this.isWanted) staticConfig.set(brokerFlushKey, '1')
-    else staticConfig.delete(brokerFlushKey)
+    if (this.isWanted) staticConfig.delete(brokerFlushKey)
+    else staticConfig.set(brokerFlushKey, neverFlush)
     world.reconfigure(id, { staticConfig })
   }
 

@@ -1,6 +1,7 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { shuffled } from '../restores/context.ts'
+import { withoutFsync } from '../without-fsync.ts'
 
 /** README.md describes each fault. */
 const faultsBefore = ['staleReplica', 'failedFsync', 'fullJournal', 'lyingDisk', 'durabilityChange'] as const
@@ -86,11 +87,10 @@ export function hasTransactions({ setting, startsDurable, blackouts }: Blackouts
 }
 
 export function propertiesOf(options: BlackoutsOptions): Record<string, string> {
-  const minIsr = String(Math.min(2, options.brokers))
   return {
     'log.dirs': Array.from({ length: options.logDirs }, (_unused, at) => `/data/%id/${at}`).join(','),
     ...(options.badNode === null ? {} : { 'metadata.log.dir': '/metadata/%id' }),
-    ...(options.setting === 'static' && options.startsDurable ? { [brokerFlushKey]: '1' } : {}),
+    ...(options.setting === 'static' && options.startsDurable ? {} : withoutFsync),
     'odradek.log.journal.bytes': String(options.journalBytes),
     'replica.high.watermark.checkpoint.interval.ms': String(options.checkpointMs),
     'log.flush.offset.checkpoint.interval.ms': String(options.checkpointMs),
@@ -98,9 +98,6 @@ export function propertiesOf(options: BlackoutsOptions): Record<string, string> 
     // A segment rolls when its index is full, here after a few batches.
     ...(options.hasSmallSegments ? { 'log.index.interval.bytes': '0', 'log.index.size.max.bytes': '96' } : {}),
     'odradek.unclean.recovery.wait.ms': String(shortWaitMs),
-    'min.insync.replicas': minIsr,
-    'transaction.state.log.min.isr': minIsr,
-    'transaction.state.log.replication.factor': String(options.brokers),
     'transaction.state.log.num.partitions': '1',
     'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
     'odradek.broker.stall.exclusion.max.ms': '10000',

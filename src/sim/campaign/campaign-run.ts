@@ -35,6 +35,7 @@ import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
 import { SlowFaultWorkload } from './slow/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
 import { NetworkFaults } from './network-faults.ts'
+import { withoutFsync } from '../without-fsync.ts'
 
 const topic = 'campaign'
 /**
@@ -178,7 +179,7 @@ export class CampaignRun {
     )
     const limits = options.applications === null ? {} : { 'max.message.bytes': String(batchBytesMax) }
     const queue = options.share === null ? {} : shareTopicSettings(options.share)
-    const configs = { ...settings, ...limits, ...queue, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
+    const configs = { ...settings, ...limits, ...queue, ...(options.partial && { 'min.insync.replicas': String(options.partial.minIsr) }) }
     this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
     await this.transactions?.prepare(options.replicationFactor, configs)
     await this.share?.start()
@@ -402,7 +403,6 @@ const zookeeperConnectMs: Millis = 6_000
 
 /** Segments of a few dozen batches, so that rolls are frequent: a roll must also make the new file names durable. */
 const durableProperties = {
-  'log.flush.interval.messages': '1',
   'log.index.interval.bytes': '0',
   'log.index.size.max.bytes': '512',
 }
@@ -435,7 +435,6 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'offsets.topic.num.partitions': '1',
     'odradek.coordinator.standby.min.bytes': options.seed % 2 === 0 ? '0' : '-1',
     'transaction.state.log.num.partitions': String(options.transactions?.statePartitions ?? 1),
-    'min.insync.replicas': '2',
     'group.initial.rebalance.delay.ms': '100',
     'group.min.session.timeout.ms': '1000',
     'group.consumer.min.session.timeout.ms': '1000',
@@ -450,7 +449,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     ...(options.partial === null ? {} : { 'leader.imbalance.check.interval.seconds': '2' }),
     ...boundaryPropertiesOf(options),
     'odradek.log.journal.bytes': String(options.journalBytes),
-    ...(options.durable ? durableProperties : {}),
+    ...(options.durable ? durableProperties : withoutFsync),
     ...apart,
     ...quorumSettings,
   }

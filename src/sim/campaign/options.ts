@@ -51,7 +51,7 @@ export interface CampaignOptions {
   readonly classicMembers: number
   readonly consumerMembers: number
   readonly hasAdmin: boolean
-  /** All topics have `flush.messages=1`, so any number of machines may lose power at any time. */
+  /** All topics have the default `flush.messages=1`, so any number of machines may lose power at any time. */
   readonly durable: boolean
   /** The size of the journals for durable topics. With 0, each log flushes its own segments. */
   readonly journalBytes: number
@@ -108,7 +108,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     classicMembers: prng.pick([0, 0, 2, 3]),
     consumerMembers: prng.pick([0, 0, 2, 3]),
     hasAdmin: prng.chance(0.5),
-    durable: prng.chance(0.3),
+    durable: prng.chance(0.5),
     replicaFetchBytes: prng.pick([10_485_760, 10_485_760, 10_485_760, 800]),
     scrubMs: prng.pick([1_000, 8_000]),
     longAppendBytes: prng.pick([16_777_216, 16_777_216, 1_000, 200]),

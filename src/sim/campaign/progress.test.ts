@@ -4,6 +4,7 @@ import { createTopic } from '../../admin/topic-changes.ts'
 import { Prng } from '../../base/prng.ts'
 import { batchOf, produceRaw } from '../cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../cluster-world.ts'
+import { withoutFsync } from '../without-fsync.ts'
 import { CorruptionTracker } from './corruption-tracker.ts'
 import { followersCaughtUpAt, obstacles, partitionsOf, recoveryMsMax } from './progress.ts'
 import { ReplicaChecker } from './replica-checker.ts'
@@ -35,7 +36,7 @@ const slowDisk = { diskDelayMs: 50, latencyMs: 1, jitterMs: 0 }
 
 /** Broker 2 has 400 batches that its follower, broker 3, lacks. Both are down, and their disks are slow. */
 async function crashWithBacklog(segmentIndexBytes: number): Promise<ClusterWorld> {
-  const world = new ClusterWorld(3, 1, {}, { quorum: 'kraft', controllers: 1, network: { latencyMs: slowDisk.latencyMs } })
+  const world = new ClusterWorld(3, 1, withoutFsync, { quorum: 'kraft', controllers: 1, network: { latencyMs: slowDisk.latencyMs } })
   const configs = [{ name: 'segment.index.bytes', value: String(segmentIndexBytes) }]
   await world.startAll()
   await world.run(createTopic(world.admin(), { name: 't', assignment: [[2, 3]], configs }))

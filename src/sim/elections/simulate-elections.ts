@@ -17,6 +17,7 @@ import { ElectionChecker, replicaWaitMs } from './election-checker.ts'
 import { ModelledBroker, type Start } from './modelled-broker.ts'
 import { drawOptions, type ElectionOptions } from './options.ts'
 import { heartbeatIntervalMs, sessionTimeoutMs, SimulatedController } from './simulated-controller.ts'
+import { neverFlush } from '../without-fsync.ts'
 
 const topic = 't'
 const episodes = 8
@@ -130,7 +131,7 @@ class ElectionRun {
     const configs = [
       { name: 'min.insync.replicas', value: String(options.minIsr) },
       { name: 'unclean.leader.election.enable', value: String(options.allowsUnclean) },
-      ...(options.isDurable ? [{ name: 'flush.messages', value: '1' }] : []),
+      ...(options.isDurable ? [] : [{ name: 'flush.messages', value: neverFlush }]),
     ]
     const assignments = [{ partitionIndex: 0, brokerIds: this.brokers.map((it) => it.id) }]
     controller.call('createTopics', { topics: [{ name: topic, numPartitions: -1, replicationFactor: -1, assignments, configs }] })

@@ -14,6 +14,7 @@ import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
 import { checkRule } from '../violation.ts'
 import type { Writer } from './writer.ts'
 import { topic, WrittenCluster } from './written-cluster.ts'
+import { neverFlush } from '../without-fsync.ts'
 
 const stepKinds = ['move', 'removeLeader', 'cancel', 'restart', 'hastyRestart', 'maintenance', 'drain'] as const
 type Step = (typeof stepKinds)[number]
@@ -87,7 +88,7 @@ class PlannedWorkRun {
     const assignment = Array.from({ length: partitionCount }, () => cluster.pickBrokers(options.replicationFactor))
     await cluster.createTopic(assignment, {
       'min.insync.replicas': String(options.minIsr),
-      ...(options.isDurable && { 'flush.messages': '1' }),
+      ...(!options.isDurable && { 'flush.messages': neverFlush }),
     })
     cluster.startWriters({ acks: 1, pauseMsMax: 12 })
     this.strictWriters = cluster.startWriters({ acks: -1, pauseMsMax: 200 })

@@ -1,5 +1,6 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
+import { withoutFsync } from '../without-fsync.ts'
 
 /** README.md describes each kind. */
 export type RestoreFault = 'olderMetadata' | 'olderLogs' | 'olderSubset' | 'rollback' | 'missingVolume' | 'powerLoss'
@@ -60,6 +61,7 @@ export function drawOptions(seed: number, overrides: Partial<RestoresOptions> = 
 
 export function propertiesOf(options: RestoresOptions): Record<string, string> {
   return {
+    ...withoutFsync,
     'log.dirs': Array.from({ length: options.logDirs }, (_unused, at) => `/data/%id/${at}`).join(','),
     ...(options.hasMetadataDirectory ? { 'metadata.log.dir': '/metadata/%id' } : {}),
     'metadata.log.max.record.bytes.between.snapshots': String(options.snapshotBytes),

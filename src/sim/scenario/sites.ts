@@ -25,14 +25,7 @@ export class Sites {
 
   /** The cluster's nodes have the host name `name`, and are not yet started. */
   add(name: string, { nodes = 1, properties, ...options }: SiteOptions = {}): ClusterWorld {
-    const replicas = Math.min(nodes, 3)
-    const internalTopics = {
-      'offsets.topic.num.partitions': '1',
-      'offsets.topic.replication.factor': String(replicas),
-      'transaction.state.log.num.partitions': '1',
-      'transaction.state.log.replication.factor': String(replicas),
-      'transaction.state.log.min.isr': String(Math.min(replicas, 2)),
-    }
+    const internalTopics = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
     const site = { name, clock: this.clock, network: this.network }
     const ensemble = { name: `${name}-zk`, ...options.ensemble }
     this.nextSeed += 1

@@ -9,6 +9,7 @@ import { obstacles } from '../campaign/progress.ts'
 import { ask, createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../cluster-world.ts'
 import { eventually, replicaOn } from '../combined/context.ts'
+import { withoutFsync } from '../without-fsync.ts'
 
 export const topic = 'ledger'
 export const partitions: readonly TopicPartition[] = [0, 1, 2].map((partition) => ({ topic, partition }))
@@ -21,14 +22,10 @@ export function createWorld(
   options: ClusterWorldOptions = {},
   overrides: Readonly<Record<string, string>> = {},
 ): ClusterWorld {
-  const minIsr = String(Math.min(2, brokers))
   const properties = {
-    'min.insync.replicas': minIsr,
+    ...withoutFsync,
     'offsets.topic.num.partitions': '1',
-    'offsets.topic.replication.factor': String(brokers),
-    'transaction.state.log.min.isr': minIsr,
     'transaction.state.log.num.partitions': '1',
-    'transaction.state.log.replication.factor': String(brokers),
     ...overrides,
   }
   return new ClusterWorld(brokers, seed, properties, options)

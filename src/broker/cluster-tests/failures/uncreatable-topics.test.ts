@@ -9,7 +9,8 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { hasLastingTag } from '../../../protocol/lasting-cause.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { refusalKeptMs, registrationWaitMs } from '../../channels/creation-obstacles.ts'
+import { joinWaitMs } from '../../../controller/state/cluster/node-joins.ts'
+import { refusalKeptMs } from '../../channels/creation-obstacles.ts'
 
 const ignore = (): void => {}
 
@@ -36,7 +37,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     test(`a client and health name ${key} once the client needs it (${quorum})`, async () => {
       const { world, open, createTopic } = await startCluster({ quorum, properties: { [key]: '3' } })
       await createTopic('t')
-      await world.clock.advance(registrationWaitMs)
+      await world.clock.advance(joinWaitMs)
       assert.deepEqual(await problemsOf(world), [])
       const { client, errors } = await open()
       use(client).catch((error: ClientError) => errors.push(error))
@@ -55,7 +56,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.match(early.errorMessage ?? '', /usable brokers \(2\)/)
     assert.equal(hasLastingTag(early), false)
     assert.deepEqual(await problemsOf(world), [])
-    await world.clock.advance(registrationWaitMs)
+    await world.clock.advance(joinWaitMs)
     assert.equal(hasLastingTag(await findCoordinator(world)), true)
     assert.equal((await problemsOf(world)).length, 1)
     world.start(3)
@@ -69,7 +70,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     const world = new ClusterWorld(3, 1, threeReplicas, { quorum })
     await world.startAll()
     world.kill(3)
-    await world.clock.advance(2 * registrationWaitMs)
+    await world.clock.advance(2 * joinWaitMs)
     assert.equal((await findCoordinator(world)).errorCode, ErrorCode.NONE)
     assert.deepEqual(await problemsOf(world), [])
   })

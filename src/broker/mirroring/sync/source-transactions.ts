@@ -74,7 +74,7 @@ async function storeOwners({ local, view }: MirrorContext, owners: readonly List
   const [first] = owners
   if (first === undefined) return true
   if (view.image.topics.byName(TRANSACTIONS_TOPIC) === undefined) {
-    if ([...view.image.brokers.all()].length < view.config.transactionStateLogReplicationFactor) return false
+    if ([...view.image.brokers.all()].length < (view.config.transactionStateLogReplicationFactor ?? 1)) return false
     // This request creates the topic.
     await local.toAny(apis.findCoordinator, { keyType: transactionKeyType, coordinatorKeys: [first.transactionalId] }, oneAttempt)
   }

@@ -30,7 +30,7 @@ test("Golden trace of fencing: a Kafka broker has Kafka's timeout of 9 s", () =>
   trace.assertText(`
 > 0 ms: Kafka broker 3 registers
   log: register broker 3
-  < broker epoch 7
+  < broker epoch 8
 > 0 ms: 3 sends its only heartbeat
   log: unfence broker 3
   < unfenced

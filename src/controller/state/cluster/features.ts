@@ -11,7 +11,7 @@ import { ELR_VERSION, KRAFT_VERSION, METADATA_VERSION } from '../../../metadata/
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
-import { addClusterMinIsr } from '../configs/min-isr.ts'
+import { addClusterMinIsr } from '../configs/stored-min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 type Request = ControllerRequest<'updateFeatures'>

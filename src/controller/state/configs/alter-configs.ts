@@ -1,5 +1,6 @@
 import { countBy } from '../../../base/grouped.ts'
 import { CORDONED_LOG_DIRS, cordonedEntries } from '../../../config/cordoned-log-dirs.ts'
+import { MIN_ISR, withoutDefaultMinIsr } from '../../../config/default-min-isr.ts'
 import { brokerListNames } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
@@ -11,9 +12,9 @@ import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { unsupportedKeyRefusal } from './key-support.ts'
 import { maintenanceRefusal } from './maintenance.ts'
-import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
+import { clearElr, minIsrRefusal } from './min-isr.ts'
+import { markMinIsrChosen } from './stored-min-isr.ts'
 import { followQueueChanges } from './queue-settings.ts'
-import { type ConfigEntry, withDurabilityDefault } from './durability-default.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
 import { maybeSwitchFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
@@ -45,14 +46,7 @@ export function incrementalAlterConfigs(
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, context: RequestContext, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alterResource(
-      state,
-      resource,
-      (before) => replaceAll(before, withDurabilityDefault(state, resource, configs)),
-      request.validateOnly,
-      context,
-      out,
-    ),
+    alterResource(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
   )
   followQueueChanges(state, out)
   return { responses }
@@ -95,7 +89,8 @@ export function alterResource(
 ): Outcome {
   const missing = checkExists(state, resource)
   if (isRefused(missing)) return missing
-  const before = withoutControllerKeys(state.image.configs.of(resource.type, resource.name))
+  const stored = state.image.configs.of(resource.type, resource.name)
+  const before = withoutControllerKeys(withoutDefaultMinIsr(stored, stored))
   const after = next(before)
   if ('errorCode' in after) return after
   const problem = state.rules.problem(resource, after, before)
@@ -131,8 +126,13 @@ export function alterResource(
   for (const name of changed) {
     out.add('config', { resourceType: resource.type, resourceName: resource.name, name, value: after.get(name) ?? null })
   }
-  if (changed.includes(MIN_ISR)) clearElr(state, resource, out)
+  if (changed.includes(MIN_ISR)) onMinIsrChanged(state, resource, out)
   return done
+}
+
+function onMinIsrChanged(state: ControllerState, resource: ConfigResource, out: RecordBatch): void {
+  if (resource.type === ResourceType.BROKER && resource.name === '') markMinIsrChosen(state, out)
+  clearElr(state, resource, out)
 }
 
 /** The link would revert the change, but retention or compaction could have deleted records by then. */
@@ -196,7 +196,7 @@ function applyOperations(
   return after
 }
 
-function replaceAll(before: Values, configs: readonly ConfigEntry[]): Values | Outcome {
+function replaceAll(before: Values, configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
   const after = new Map<string, string>()
   for (const { name, value } of configs) {
     if (after.has(name)) return refused('INVALID_REQUEST', 'Error due to duplicate config keys')

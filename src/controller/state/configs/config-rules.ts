@@ -33,6 +33,12 @@ export interface ConfigRules {
    * static config, default.
    */
   topicValue(name: string, topicOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): string
+  /** The topic's `min.insync.replicas`, or null if it is not set. */
+  minIsr(topicOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): number | null
   /** All effective configs of a topic. */
-  topicConfigs(topicOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): readonly TopicConfigEntry[]
+  topicConfigs(
+    topicOverrides: ReadonlyMap<string, string>,
+    clusterDefaults: ReadonlyMap<string, string>,
+    replicationFactor: number,
+  ): readonly TopicConfigEntry[]
 }

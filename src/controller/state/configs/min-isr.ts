@@ -1,11 +1,10 @@
+import { MIN_ISR } from '../../../config/default-min-isr.ts'
 import { ResourceType, type ConfigResource } from '../../../metadata/configs-image.ts'
 import { isEmptyLastIsr } from '../../../metadata/last-isr.ts'
 import { needsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.ts'
-
-export const MIN_ISR = 'min.insync.replicas'
 
 /**
  * `min.insync.replicas` is the ISR size needed to commit, so it determines the ELR (KIP-966, ConfigurationControlManager). The controller
@@ -53,18 +52,4 @@ function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
 
 function hasElr({ eligibleLeaderReplicas, lastKnownElr }: PartitionImage): boolean {
   return eligibleLeaderReplicas.length + lastKnownElr.length > 0
-}
-
-/** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
-export function addClusterMinIsr(state: ControllerState, out: RecordBatch): void {
-  const { configs } = state.image
-  const record = { resourceType: ResourceType.BROKER, name: MIN_ISR }
-  if (!configs.clusterDefaults().has(MIN_ISR)) {
-    const value = state.rules.topicValue(MIN_ISR, new Map(), new Map())
-    out.add('config', { ...record, resourceName: '', value })
-  }
-  for (const { type, name } of configs.all()) {
-    if (type !== ResourceType.BROKER || name === '' || !configs.of(type, name).has(MIN_ISR)) continue
-    out.add('config', { ...record, resourceName: name, value: null })
-  }
 }

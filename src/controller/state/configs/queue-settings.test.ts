@@ -107,6 +107,8 @@ test('a new controller adds the stronger settings that the parts lack', () => {
   const { controller, alter, firstUse, ofParts } = setUp()
   const unclean = 'unclean.leader.election.enable'
   firstUse()
+  const configs = [{ name: 'log.flush.interval.messages', configOperation: 0, value: '1000' }]
+  controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 4, resourceName: '', configs }], validateOnly: false })
   alter({ q: { [flush]: '1', [unclean]: 'true' } })
   alter({ 'q.timers': { [flush]: null, [unclean]: null }, 'dlq.q': { [flush]: '7', [unclean]: null } })
   controller.internal({ api: 'activate', bootstrap: null })

@@ -1,6 +1,7 @@
 // A queue's own timer and dead-letter topics follow the settings of its topic. The values are stored on each part, so brokers of any
 // release, mirrors and backups need no rule for them.
 import { deadLetterPrefixOf, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
+import { MIN_ISR } from '../../../config/default-min-isr.ts'
 import { topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import { rateLimitKey } from '../../../config/queue-rate-limit.ts'
@@ -15,7 +16,7 @@ import { timersKey, timersPendingKey, timerTopicOf } from '../../../protocol/que
 import { deadLetterConfigs, durabilityKeys, sizeKeys, timerTopicConfigs } from '../../../protocol/queues/part-configs.ts'
 import { retryNowKey } from '../../../protocol/queues/retry-now.ts'
 import type { ClusterSettingSources, ControllerState, RecordBatch } from '../state.ts'
-import { clearElr, MIN_ISR } from './min-isr.ts'
+import { clearElr } from './min-isr.ts'
 
 /** Null deletes the key. */
 type Changes = ReadonlyMap<string, string | null>

@@ -10,7 +10,7 @@ import { partitionsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { growTopic } from '../topics/create-partitions.ts'
 import { createTopics } from '../topics/create-topics.ts'
-import { usableBrokers } from '../topics/placement.ts'
+import { hostCount, replicationFactorFor } from '../../../metadata/replication-defaults.ts'
 import { dependentTopics } from './links.ts'
 import { writeMirror } from './mirror-writer.ts'
 import { followsQueue } from '../../../metadata/queue-parts.ts'
@@ -20,7 +20,6 @@ export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][numb
 type TopicShape = Pick<TopicUpdate, 'name' | 'partitionCount' | 'configs'> & { readonly replicationFactor?: number }
 
 const context = { version: 0, isFromLink: true }
-const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
   const { name, sourceTopicId, intactAt } = update
@@ -45,10 +44,9 @@ export function createWithState(state: ControllerState, wanted: TopicShape, mirr
 /** A switch rewrites all partitions of a topic in one batch. */
 const invalidPartitionCount = refused('INVALID_PARTITIONS', `A mirror topic has 1 to ${partitionsPerRequestMax} partitions.`)
 
-/** Nobody chooses a mirror's replication factor, and `default.replication.factor` is often left at 1. */
-function defaultReplicationFactor({ image, settings }: ControllerState): number {
-  const hosts = new Set(usableBrokers(image.brokers.all()).map((it) => it.host))
-  return Math.max(settings.defaultReplicationFactor, Math.min(safeReplicationFactor, hosts.size))
+/** Nobody chooses a mirror's replication factor, so a low `default.replication.factor` does not apply. */
+function defaultReplicationFactor({ image, settings: { defaultReplicationFactor: chosen } }: ControllerState): number {
+  return chosen === null ? -1 : Math.max(chosen, replicationFactorFor(hostCount(image)))
 }
 
 export function syncMirrorTopic(state: ControllerState, topic: TopicImage, update: TopicShape, out: RecordBatch): Outcome {

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../base/units.ts'
 import { isInIsrOrElr, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
+import { minIsrOf } from '../../../metadata/replication-defaults.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -112,7 +113,7 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
   }
   // A new replica that leads is removed like any leader, when the ISR has its acks=1 records. That removal needs the minimum ISR.
   const { leader } = partition
-  const hasMinIsr = canCommit(isr, replicas, topicRules(state, topic).minIsr)
+  const hasMinIsr = canCommit(isr, replicas, minIsrOf(topicRules(state, topic).chosenMinIsr, partition))
   if (partition.addingReplicas.includes(leader) && hasMinIsr)
     return { replicas: [...replicas, leader], isr: [...isr, leader], adding: [], removing: [leader] }
   return { replicas, isr, adding: [], removing: [] }

@@ -107,7 +107,7 @@ function sourcesOf({ input: { state } }: Round): NodeId[] {
 function isAllowed({ input: { state }, topology }: Round, { topicId, replicas }: PartitionImage, from: NodeId, to: NodeId): boolean {
   const topic = state.image.topics.byId(topicId)
   // Min ISR is capped at the number of replicas. If the cap applies, one more replica would stop acks=all until it has caught up.
-  return topic !== undefined && topicRules(state, topic).minIsr <= replicas.length && keepsSpread(topology, replicas, from, to)
+  return topic !== undefined && (topicRules(state, topic).chosenMinIsr ?? 1) <= replicas.length && keepsSpread(topology, replicas, from, to)
 }
 
 function isReady(round: Round, partition: PartitionImage, to: NodeId): boolean {

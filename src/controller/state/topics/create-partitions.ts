@@ -2,11 +2,11 @@ import { countBy } from '../../../base/grouped.ts'
 import { firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import { targetReplicas } from '../../../metadata/partition-image.ts'
+import { hostCount, replicationFactorFor } from '../../../metadata/replication-defaults.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
-import { MIN_ISR } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { addPartition, newPartition, type NewPartition, placePartitions } from './create-topics.ts'
 import { chargeMutations } from './mutation-quota.ts'
@@ -63,11 +63,11 @@ export function growTopic(
   if (throttled !== null) return throttled
   if (out === null) return done
   const { configs } = state.image
-  const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
+  const chosenMinIsr = state.rules.minIsr(configs.ofTopic(topic.name), configs.clusterDefaults())
   // Epochs below the promotion epoch mark the records that were mirrored.
   const firstEpoch = Math.max(firstEpochOf(state.image, topic.name), mirrorOf(state.image, topic.name)?.promotionEpoch ?? 0)
   partitions.forEach((partition, at) =>
-    addPartition(state, { name: topic.name, topicId: topic.id, minIsr, firstEpoch }, has + at, partition, out),
+    addPartition(state, { name: topic.name, topicId: topic.id, chosenMinIsr, firstEpoch }, has + at, partition, out),
   )
   return done
 }
@@ -77,7 +77,7 @@ function newPartitions(state: ControllerState, topic: TopicImage, requested: Top
   const additional = requested.count - has
   const [first] = topic.partitions
   // During a reassignment, `replicas` has both the old and the new ones.
-  const replicationFactor = first === undefined ? state.settings.defaultReplicationFactor : targetReplicas(first).length
+  const replicationFactor = first === undefined ? replicationFactorFor(hostCount(state.image)) : targetReplicas(first).length
   if (requested.assignments === null) return placePartitions(state, additional, replicationFactor)
   if (requested.assignments.length !== additional) {
     return refused(

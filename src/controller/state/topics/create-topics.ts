@@ -1,4 +1,5 @@
 import { type Epoch, type NodeId, NO_UUID, type Uuid } from '../../../base/units.ts'
+import { defaultMinIsr } from '../../../config/default-min-isr.ts'
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { deletedEpochsRecords, firstEpochOf } from '../../../metadata/deleted-epochs.ts'
@@ -13,9 +14,9 @@ import type { ControllerRequest, ControllerResponse, RequestContext } from '../c
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import { unsupportedKeyRefusal } from '../configs/key-support.ts'
-import { MIN_ISR } from '../configs/min-isr.ts'
 import { chooseLeader, type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
 import { restoreStateField, restoreTopicField, type TopicRestore } from '../../../protocol/deleted-topics.ts'
+import { withReplicationFactor } from './replication-factor.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
@@ -59,7 +60,7 @@ export function createTopics(state: ControllerState, request: Request, context: 
   const topics: Result[] = []
   for (const topic of uniqueByName(request.topics)) {
     const refusal = names.check(topic.name, restoreTopicField.read(topic)?.replacedTopicId)
-    const create = hasTimersTag(topic) && restoreTopicField.read(topic) === null ? createOnFirstUse : createTopic
+    const create = hasTimersTag(topic) && restoreTopicField.read(topic) === null ? createOnFirstUse : createWithDefaults
     const result = refusal ?? create(state, topic, context, request.validateOnly ? null : out)
     topics.push({ name: topic.name, ...result })
     if (result.errorCode === 0) names.taken(topic.name)
@@ -120,6 +121,12 @@ function createOnFirstUse(state: ControllerState, { name }: Topic, context: Requ
   return createTopic(state, creatableTimerTopic(state.image, queue), context, out)
 }
 
+function createWithDefaults(state: ControllerState, requested: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
+  const isPlaced = requested.assignments.length === 0 && !restoreTopicField.isIn(requested)
+  const topic = isPlaced ? withReplicationFactor(state, requested) : requested
+  return 'errorCode' in topic ? topic : createTopic(state, topic, context, out)
+}
+
 /** A null `out` only validates. */
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const restore = restoreTopicField.read(topic)
@@ -148,20 +155,21 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
     for (const [name, value] of [...configs, ...mirror.configs])
       out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
-    const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
+    const chosenMinIsr = state.rules.minIsr(configs, state.image.configs.clusterDefaults())
     const firstEpoch = Math.max(mirror.firstEpoch, firstEpochOf(state.image, topic.name, replaced))
-    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch }, at, partition, out))
+    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, chosenMinIsr, firstEpoch }, at, partition, out))
     const queue = configs.has(timersKey) ? queueOfTimerName(state.image, topic.name) : null
     if (queue !== null && hasPendingTimers(state.image, queue))
       out.add('config', { resourceType: ResourceType.GROUP, resourceName: queue, name: timersPendingKey, value: null })
   }
+  const replicationFactor = partitions[0]?.replicas.length ?? -1
   return {
     topicId: out === null ? NO_UUID : topicId,
     errorCode: 0,
     errorMessage: null,
     numPartitions: partitions.length,
-    replicationFactor: partitions[0]?.replicas.length ?? -1,
-    configs: context.version >= 5 ? state.rules.topicConfigs(configs, state.image.configs.clusterDefaults()) : null,
+    replicationFactor,
+    configs: context.version >= 5 ? state.rules.topicConfigs(configs, state.image.configs.clusterDefaults(), replicationFactor) : null,
   }
 }
 
@@ -274,8 +282,7 @@ function placed(state: ControllerState, topic: Topic): readonly NewPartition[] |
     return refused('INVALID_PARTITIONS', 'Number of partitions was set to an invalid non-positive value.')
   }
   const partitions = topic.numPartitions === -1 ? state.settings.defaultPartitions : topic.numPartitions
-  const factor = topic.replicationFactor === -1 ? state.settings.defaultReplicationFactor : topic.replicationFactor
-  return placePartitions(state, partitions, factor)
+  return placePartitions(state, partitions, topic.replicationFactor)
 }
 
 /** Builds partitions with automatic replica placement. */
@@ -297,11 +304,12 @@ export function placePartitions(state: ControllerState, partitions: number, repl
  */
 export function addPartition(
   state: ControllerState,
-  { name, topicId, minIsr, firstEpoch }: Readonly<{ name: string; topicId: Uuid; minIsr: number; firstEpoch: Epoch }>,
+  { name, topicId, chosenMinIsr, firstEpoch }: Readonly<{ name: string; topicId: Uuid; chosenMinIsr: number | null; firstEpoch: Epoch }>,
   partitionId: number,
   { replicas, isr: active, leaderEpoch }: NewPartition,
   out: RecordBatch,
 ): void {
+  const minIsr = chosenMinIsr ?? defaultMinIsr(replicas.length)
   const isr = active.filter((broker) => !state.fitness.isExcluded(broker))
   for (const broker of active) if (!isr.includes(broker) && needsExcludedReplica(isr.length, minIsr)) isr.push(broker)
   const isEligible = leaderEpoch === undefined && isElrEnabled(state) && isr.length < Math.min(minIsr, replicas.length)

@@ -8,8 +8,10 @@ const controller = [{ test: 'controller/state/partitions/eligible-leaders.test.t
 const full = [{ test: 'broker/log-tasks/full-disks.test.ts' }, { test: 'broker/log-tasks/disk-space-monitor.test.ts' }]
 const corruption = [{ test: 'broker/log-tasks/corruption.test.ts' }]
 
-const defaultFile = 'controller/state/configs/durability-default.ts'
-const defaultTest = [{ test: 'broker/cluster-tests/durability/durability-default.test.ts' }]
+const storedSettings = [{ test: 'controller/state/configs/stored-settings.test.ts' }]
+const storedMinIsr = 'controller/state/configs/stored-min-isr.ts'
+const replicationFactor = 'controller/state/topics/replication-factor.ts'
+const replicationDefault = [{ test: 'broker/cluster-tests/durability/replication-default.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const durableMutants = [
@@ -118,27 +120,40 @@ export const durableMutants = [
     detectors: [...full, { test: 'broker/cluster-tests/clients/produce-and-fetch.test.ts' }],
   },
   {
-    name: 'an existing cluster gets the durability of a new one',
-    history: 'Under Argo CD, every render of a chart looks like an installation',
-    rule: 'D-8',
-    edits: [
-      { file: defaultFile, find: "facts.isNewCluster && facts.choice === 'fsync'", replace: "facts.choice === 'fsync'" },
-      { file: defaultFile, find: 'assert(image.brokers.size === 0,', replace: 'assert(true,' },
-    ],
-    detectors: defaultTest,
-  },
-  {
     name: "a controller removes an operator's cluster-wide durability",
     history: 'A value that a controller manages has the same key as one that an operator sets',
     rule: 'D-8',
-    edits: [{ file: defaultFile, find: 'isCreatedDurable(image) && ', replace: '' }],
-    detectors: defaultTest,
+    edits: [{ file: 'controller/state/configs/stored-durability.ts', find: '.has(markKey)', replace: '.has(markKey) !== null' }],
+    detectors: storedSettings,
   },
   {
-    name: 'a missing choice of durability counts as replication',
-    history: 'An earlier chart passes no choice',
+    name: "a controller raises an operator's minimum ISR",
+    history: 'The default that an earlier release stored has the same value',
     rule: 'D-8',
-    edits: [{ file: defaultFile, find: "if (choice === 'replication')", replace: "if (choice !== 'fsync')" }],
-    detectors: defaultTest,
+    edits: [{ file: storedMinIsr, find: 'stored.has(minIsrOriginKey) || ', replace: '' }],
+    detectors: storedSettings,
+  },
+  {
+    name: 'a leader commits without an eligible replica of a partition with two',
+    history: "Kafka's controller does not know that the stored minimum is only a default",
+    rule: 'REP-1',
+    edits: [
+      { file: 'metadata/replication-defaults.ts', find: 'chosen === null && hasCompleteReplica', replace: 'false && hasCompleteReplica' },
+    ],
+    detectors: storedSettings,
+  },
+  {
+    name: 'a topic gets fewer replicas while a voter is missing',
+    history: 'The third host of a new cluster can take minutes longer',
+    rule: 'D-8',
+    edits: [{ file: replicationFactor, find: 'if (joinedVoters < settings.voterCount)', replace: 'if (false)' }],
+    detectors: replicationDefault,
+  },
+  {
+    name: 'a topic gets fewer replicas while brokers join',
+    history: 'With ZooKeeper, nothing announces the next broker',
+    rule: 'D-8',
+    edits: [{ file: replicationFactor, find: 'joins.isRecent && !isPlannedSmall', replace: 'false' }],
+    detectors: replicationDefault,
   },
 ]
