@@ -313,6 +313,8 @@ export const logEvents = {
       'A client has written records whose timestamps are older than `retention.ms`, as with timestamps in seconds. Retention can delete them at once.',
     'librdkafka-reconnect':
       'The broker closed a connection of a transactional librdkafka producer, so that it finds its group coordinator.',
+    'kafkajs-forwarding-denied':
+      "A leader refused the records that this broker forwarded for a kafkajs producer. Add the brokers' principal to `super.users`.",
     'kafkajs-rejoin': 'The broker failed one fetch of a kafkajs consumer, so that it finds its new group coordinator.',
     'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',

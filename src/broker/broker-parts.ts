@@ -239,7 +239,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const shareRetention = new ShareRetention(context, { hosted, groups, progress: shareProgress, timers, lost, leaseUntil: readLeaseUntil })
   const queueMonitor = new QueueMonitor(context, { hosted, shares, timers, counts: shareCounts, stalls: shareStalls })
   const movers = new MoverHost(context, options.movers)
-  const workarounds = new ClientWorkarounds({ ...context, hosted })
+  const workarounds = new ClientWorkarounds({ ...context, hosted, connections: () => listeners.connections() })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
   const createAnalyzer = config.schemaRegistryListener && options.createSchemaAnalyzer

@@ -136,7 +136,6 @@ export function buildServerConfig(
     console: consoleConfigOf(values),
     mirrorCredentialsDir: values.text('odradek.mirror.credentials.dir') || null,
     librdkafkaReconnectEnable: values.boolean('odradek.librdkafka.reconnect.enable'),
-    kafkajsProducerGuardEnable: values.boolean('odradek.kafkajs.producer.guard.enable'),
     platformaticFailoverEnable: values.boolean('odradek.platformatic.failover.enable'),
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),

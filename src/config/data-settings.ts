@@ -42,7 +42,6 @@ const brokerKeys = [
   'odradek.deleted.topic.retention.ms',
   'odradek.unclean.recovery.enable',
   'odradek.metadata.loss.check.enable',
-  'odradek.kafkajs.producer.guard.enable',
 ]
 
 export interface DataSetting {

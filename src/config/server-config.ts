@@ -183,7 +183,6 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly remoteStorage: ObjectStoreSettings | null
   readonly mirrorCredentialsDir: string | null
   readonly librdkafkaReconnectEnable: boolean
-  readonly kafkajsProducerGuardEnable: boolean
   readonly kafkajsRejoinEnable: boolean
   readonly platformaticFailoverEnable: boolean
   readonly schemaRegistrySecurityListenerName: string | null

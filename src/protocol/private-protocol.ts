@@ -355,7 +355,7 @@ export const privateFields = {
   KafkajsProducers: {
     messages: ['DescribeLogDirsRequest', 'DescribeLogDirsResponse'],
     sender: 'tool',
-    meaning: 'Lists the kafkajs producers that do not use `odradek/kafkajs`.',
+    meaning: 'Lists the kafkajs producers that can lose records.',
     operation: 'None.',
   },
   SlowReads: {

@@ -34,6 +34,8 @@ const roles = {
   mover: { id: 'broker-#-timers', kind: 'node-client' },
   consumerLag: { id: 'broker-#-consumer-lag', kind: 'node-client' },
   kafkajsRejoin: { id: 'broker-#-kafkajs-rejoin', kind: 'node-client' },
+  // Without the prefix `broker-`, which lifts the limits of a queue's jobs.
+  kafkajsGateway: { id: 'kafkajs-gateway-#', kind: 'node-client' },
   mirrorDestination: { id: 'broker-#-mirror', kind: 'node-client' },
   tieredStorage: { id: 'broker-#-tiered-storage', kind: 'node-client' },
   resources: { id: 'broker-#-resources', kind: 'node-client' },
@@ -79,6 +81,13 @@ const anyMover = new RegExp(`^${roles.mover.id.replace('#', String.raw`\d+`)}$`)
 /** Whether a broker moves delayed jobs with the id. */
 export function isMoverClientId(clientId: string): boolean {
   return anyMover.test(clientId)
+}
+
+const anyKafkajsGateway = new RegExp(`^${roles.kafkajsGateway.id.replace('#', String.raw`\d+`)}$`)
+
+/** Whether a broker forwards the records of kafkajs producers with the id. */
+export function isKafkajsGatewayClientId(clientId: string): boolean {
+  return anyKafkajsGateway.test(clientId)
 }
 
 /** Whether a broker or controller of this cluster uses the id. */

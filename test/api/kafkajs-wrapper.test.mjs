@@ -91,9 +91,10 @@ function failAfterAppend(t) {
 for (const create of [plainProducer, safeProducer]) {
   const isSafe = create === safeProducer
   const verb = isSafe ? 'the wrapper keeps' : 'plain kafkajs loses'
+  const verbWithoutIdempotence = isSafe ? verb : "the broker's gateway keeps"
 
   for (const mode of ['default', 'idempotent', 'transactional'])
-    test(`${verb} the records of a moved partition (${mode})`, async (t) => {
+    test(`${mode === 'default' ? verbWithoutIdempotence : verb} the records of a moved partition (${mode})`, async (t) => {
       const transactionalId = mode === 'transactional' ? topic : undefined
       const producer = await connect(create, { idempotent: mode !== 'default', transactionalId })
       const sender = transactionalId === undefined ? producer : await producer.transaction()
@@ -105,18 +106,18 @@ for (const create of [plainProducer, safeProducer]) {
       deliverErrorsLast(t)
       await sendToBoth(sender, 'b', 'd')
       await sender.commit?.()
-      assert.deepEqual(await committed(), isSafe ? ['a', 'b'] : ['a'])
+      assert.deepEqual(await committed(), isSafe || mode === 'default' ? ['a', 'b'] : ['a'])
       assert.deepEqual(await stored({ partition: 1 }), ['c', 'd'])
     })
 
-  test(`${verb} keyless records that are retried`, async (t) => {
+  test(`${verbWithoutIdempotence} keyless records that are retried`, async (t) => {
     deliverErrorsLast(t)
     let counter = 0
     const producer = await connect(create, { createPartitioner: () => () => counter++ % 2 })
     const messages = ['a', 'b', 'c'].map((value) => ({ value }))
     await cluster.failNext('Produce', { topic, partition: 0, error: 'NOT_ENOUGH_REPLICAS' })
     await producer.send({ topic, messages })
-    assert.deepEqual(await stored(), isSafe ? ['a', 'c', 'b'] : ['b', 'b'])
+    assert.deepEqual(await stored(), isSafe ? ['a', 'c', 'b'] : ['b', 'b', 'a', 'c'])
   })
 
   test(`${verb} the record after a rejected call`, async () => {

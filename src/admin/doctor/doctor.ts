@@ -9,7 +9,7 @@ import { accessFindings } from './access-findings.ts'
 import { advertisedFinding, bootstrapFinding, type Reached } from './address-findings.ts'
 import { probeAddress, type Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'
-import { kafkajsProducerFindings, producerGuardKey } from './kafkajs-producers.ts'
+import { kafkajsProducerFindings, kafkajsWorkaroundKey } from './kafkajs-producers.ts'
 import { remoteStorageFindings } from './remote-storage.ts'
 import { objectStoreKeys } from '../../config/tables/object-store.ts'
 import { riskySettings, type TopicSettings } from './risky-settings.ts'
@@ -65,8 +65,8 @@ export async function diagnose(client: AdminClient): Promise<readonly Finding[]>
       findings.push({ level: 'warning', code: 'settings-differ', brokerId: null, message, remedy: driftRemedy })
     const withStore = described.filter((id) => configs.get(id)?.get(objectStoreKeys.url.name))
     findings.push(...(await remoteStorageFindings(direct, withStore)))
-    const withGuard = described.filter((id) => configs.get(id)?.has(producerGuardKey))
-    findings.push(...(await kafkajsProducerFindings(direct, withGuard)))
+    const withWorkarounds = described.filter((id) => configs.get(id)?.has(kafkajsWorkaroundKey))
+    findings.push(...(await kafkajsProducerFindings(direct, withWorkarounds)))
     const withRanges = described.filter((id) => configs.get(id)?.has(verificationWindowKey))
     findings.push(...(await slowReadFindings(direct, withRanges)))
     // Kafka's plugins can match other principals.

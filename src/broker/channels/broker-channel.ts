@@ -51,6 +51,8 @@ interface Destination {
 interface Connection {
   readonly peer: Peer
   requests: number
+  /** The number of pending requests of each sender that needs its order kept. */
+  readonly senders: Map<object, number>
 }
 
 /** Beyond this many concurrent requests to one broker, requests share connections. */
@@ -96,6 +98,32 @@ export class BrokerChannel implements BrokerRequests {
     }
   }
 
+  /**
+   * Like `request`, but the concurrent requests of one `sender` share a connection, and so arrive in order. The version is fixed, because
+   * a request could overtake an earlier one that is still negotiating.
+   */
+  async requestInOrder<Req extends Schema, Res extends Schema>(
+    brokerId: NodeId,
+    api: Api<Req, Res>,
+    body: Draft<Req>,
+    { sender, version, timeoutMs }: { readonly sender: object; readonly version: number; readonly timeoutMs: Millis },
+  ): Promise<Message<Res>> {
+    const destination = this.destinationOf(brokerId)
+    const connection = destination.connections.find((it) => it.senders.has(sender)) ?? this.connectionTo(destination)
+    const count = (change: number): void => {
+      connection.requests += change
+      const pending = (connection.senders.get(sender) ?? 0) + change
+      if (pending === 0) connection.senders.delete(sender)
+      else connection.senders.set(sender, pending)
+    }
+    count(1)
+    try {
+      return await this.links.watch(brokerId, expectedWaitMs, connection.peer.request(api, version, body, { timeoutMs }))
+    } finally {
+      count(-1)
+    }
+  }
+
   /** Rejects all pending and later requests with ESHUTDOWN. */
   close(): void {
     this.isClosed = true
@@ -121,7 +149,7 @@ export class BrokerChannel implements BrokerRequests {
     if (idle !== undefined) return idle
     if (connections.length >= connectionsPerBrokerMax) return connections.reduce((least, it) => (it.requests < least.requests ? it : least))
     const peer = new Peer(this.ports, { host: endpoint.host, port: endpoint.port, clientId: this.clientId })
-    const connection = { peer, requests: 0 }
+    const connection = { peer, requests: 0, senders: new Map<object, number>() }
     connections.push(connection)
     return connection
   }

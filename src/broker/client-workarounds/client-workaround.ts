@@ -1,4 +1,5 @@
 import type { MetricWriter } from '../../base/metrics/writer.ts'
+import type { ServerConnection } from '../../network/server/connection.ts'
 import type { HandlersOf } from '../../network/server/handlers.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
@@ -8,6 +9,8 @@ export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>
 
 export interface WorkaroundContext extends Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links'> {
   readonly hosted: HostedPartitions
+  /** The open connections. Those of one listener are in the order in which they were accepted. */
+  readonly connections: () => readonly ServerConnection[]
 }
 
 /**

@@ -5,7 +5,7 @@ import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
 import { kafkajsSingleMember } from './kafkajs/single-member.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
 import { librdkafkaMovedCoordinator } from './librdkafka/moved-coordinator.ts'
-import { KafkajsProducerGuard } from './kafkajs/producer-guard.ts'
+import { KafkajsGateway } from './kafkajs/gateway.ts'
 import { platformaticFailover } from './platformatic/platformatic-failover.ts'
 
 interface WorkaroundEntry {
@@ -19,8 +19,8 @@ const workarounds: readonly WorkaroundEntry[] = [
   { create: librdkafkaMovedCoordinator, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsSingleMember, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
-  // The guard reads its own key, because `odradek doctor` needs its list of producers in any case.
-  { create: (context) => new KafkajsProducerGuard(context), isEnabled: () => true },
+  // It has no key, because it prevents the loss of acknowledged records.
+  { create: (context) => new KafkajsGateway(context), isEnabled: () => true },
   { create: platformaticFailover, isEnabled: (config) => config.platformaticFailoverEnable },
 ]
 

@@ -8,7 +8,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { Redirect, Routes } from '../../protocol/messages/redirects.ts'
 import { absentEntry, operationsOmitted } from '../api/metadata/topic-entries.ts'
-import { mayBeKafkajs } from '../client-workarounds/kafkajs/recognition.ts'
+import { mayBeKafkajs } from '../api/kafkajs-recognition.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 

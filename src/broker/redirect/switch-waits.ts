@@ -3,7 +3,7 @@ import type { Millis } from '../../base/units.ts'
 import type { ServerConnection } from '../../network/server/connection.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../network/server/handlers.ts'
 import { type ApiName, apis } from '../../protocol/apis.ts'
-import { mayBeKafkajs } from '../client-workarounds/kafkajs/recognition.ts'
+import { mayBeKafkajs } from '../api/kafkajs-recognition.ts'
 
 /** Below the shortest session timeout, because heartbeats queue behind a waiting commit. */
 const waitMsMax: Millis = 5_000

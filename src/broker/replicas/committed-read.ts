@@ -8,7 +8,7 @@ export interface CommittedRead extends Read {
 }
 
 /** A move between log directories may replace the log during a read. */
-type Hosted = { readonly log: ConsumedLog }
+export type Hosted = { readonly log: ConsumedLog }
 type Outcome = ReadOutcome | CommittedRead
 
 /** Reads for a `read_committed` consumer. If the aborted transactions cannot be determined, the whole read fails. */
@@ -28,6 +28,6 @@ function withAborted(hosted: Hosted, fetch: ConsumerFetch, read: ReadOutcome): O
 function combined(hosted: Hosted, fetch: ConsumerFetch, read: Read, aborted: AbortedLookup): Outcome | Promise<Outcome> {
   // Retention, compaction or a move has replaced segments since the read.
   if (aborted === null) return readCommitted(hosted, fetch)
-  // The index is in the order of the markers. kafkajs delivers aborted records unless the list is in the order of the first offsets.
+  // The index is in the order of the markers. A client that does not sort the list needs it in the order of the first offsets.
   return aborted.length === 0 ? read : { ...read, aborted: aborted.toSorted((a, b) => a.firstOffset - b.firstOffset) }
 }

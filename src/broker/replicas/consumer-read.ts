@@ -37,7 +37,7 @@ export interface ConsumerFetch {
   readonly acceptsRange?: boolean
 }
 
-interface Batch {
+export interface Batch {
   readonly header: BatchHeader
   readonly bytes: Buffer
 }
@@ -91,7 +91,7 @@ function hasRemovedRecords(batches: Buffer): boolean {
   return false
 }
 
-function batchesOf(read: Read): readonly Batch[] {
+export function batchesOf(read: Read): readonly Batch[] {
   return read.records.flatMap((piece) =>
     Array.from(batchHeaders(piece), ({ at, header }) => ({ header, bytes: piece.subarray(at, at + header.sizeBytes) })),
   )

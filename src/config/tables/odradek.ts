@@ -92,9 +92,6 @@ export const odradekRows: readonly ConfigKey[] = [
   boolean('odradek.librdkafka.reconnect.enable', true, 'low', {
     does: 'Whether a broker closes the connection of a librdkafka producer that stalls in `send_offsets_to_transaction`, so that the producer finds the group coordinator.',
   }),
-  boolean('odradek.kafkajs.producer.guard.enable', false, 'low', {
-    does: 'Whether a broker [makes kafkajs producers resend a whole call](../build/other-clients.md#the-producer-guard) after a leader moves. Fewer records are lost, and more are duplicated.',
-  }),
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
     does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has stopped, so that the consumer finds the new one.',
   }),

@@ -1,53 +1,58 @@
 // @tier integration
 // @always lost records
 // @alone kafkajs must outlast each outage with its default retries
-// @seconds 35
-// The unmodified kafkajs producer after a leader change, with the guard and without it (decision 0114).
+// @seconds 50
+// The unmodified kafkajs behind a gateway (decision 0114).
 import assert from 'node:assert/strict'
-import { connect } from 'node:net'
+import net from 'node:net'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import tls from 'node:tls'
 import kafkajs from 'kafkajs'
 import { safeProducer } from 'odradek/kafkajs'
 import { startCluster } from 'odradek/testing'
 import { cliFor } from '../../rig/cli.mjs'
+import '../../rig/kafkajs-guard.mjs'
+import { faults, loadDuring } from '../../rig/kafkajs-load.mjs'
 import { until } from '../../rig/processes.mjs'
 
-const { Kafka, logLevel, Partitioners } = kafkajs
+const { Kafka, logLevel } = kafkajs
 const topic = 'orders'
-const guardOn = { 'odradek.kafkajs.producer.guard.enable': true }
-const kinds = {
-  plain: {},
-  idempotent: { idempotent: true },
-  transactional: { idempotent: true, maxInFlightRequests: 1, transactionalId: 'writer' },
-}
+process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 
-/** Partition 0 moves from broker 2 to broker 1, which leads partition 1 and is the clients' bootstrap server. */
-async function setUp(t, { config = guardOn } = {}) {
-  const cluster = await startCluster({ brokers: 3, config })
-  const kafka = (options) => new Kafka({ brokers: [cluster.broker(1).address], logLevel: logLevel.NOTHING, ...options })
-  const admin = kafka().admin()
-  const clients = [admin]
+/** Broker 2 leads partition 0. Broker 1 leads partition 1, and is the clients' bootstrap server. */
+async function setUp(t, options = {}) {
+  const cluster = await startCluster({ brokers: 3, ...options })
+  const errors = []
+  const logCreator = () => (entry) => errors.push(entry.log.error ?? entry.log.message)
+  const kafka = (own) =>
+    new Kafka({ brokers: [cluster.broker(1).address], logLevel: logLevel.ERROR, logCreator, ...cluster.admin?.kafkajs, ...own })
+  const clients = []
   t.after(async () => {
     await Promise.allSettled(clients.map((it) => it.disconnect()))
     await cluster.stop()
   })
-  await admin.connect()
+  const connected = async (client) => {
+    clients.push(client)
+    await client.connect()
+    return client
+  }
+  const admin = await connected(kafka().admin())
   const replicaAssignment = [
     { partition: 0, replicas: [2, 1, 3] },
     { partition: 1, replicas: [1, 3, 2] },
   ]
   await admin.createTopics({ topics: [{ topic, replicaAssignment }] })
-  const connectProducer = async (options) => {
-    const producer = kafka({ clientId: 'shop' }).producer({ createPartitioner: Partitioners.DefaultPartitioner, ...options })
-    clients.push(producer)
-    await producer.connect()
+  const connectProducer = async (config, own) => {
+    const producer = await connected(kafka({ clientId: 'shop', ...own }).producer(config))
     return async (messages) => {
-      const sender = options?.transactionalId === undefined ? producer : await producer.transaction()
-      await sender.send({ topic, messages })
+      const sender = config?.transactionalId === undefined ? producer : await producer.transaction()
+      const results = await sender.send({ topic, messages })
       await sender.commit?.()
+      return results
     }
   }
-  const reassign = async (replicas = [1, 3]) => {
+  const reassign = async (replicas) => {
     await admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas }] }] })
     await cluster.waitForLeader(topic, 0, { not: 2 })
   }
@@ -55,126 +60,193 @@ async function setUp(t, { config = guardOn } = {}) {
     const records = await cluster.records(topic, { isolationLevel: 'read_uncommitted' })
     return messages.map(({ value }) => records.filter((it) => String(it.value) === value).length)
   }
-  return { cluster, admin, kafka, connectProducer, reassign, copiesOf }
+  return { cluster, admin, kafka, connected, connectProducer, reassign, copiesOf, errors }
 }
 
 const toBoth = (name) => [0, 1].map((partition) => ({ partition, value: `${name} ${partition}` }))
 const withoutKeys = (name) => [0, 1, 2].map((at) => ({ value: `${name} ${at}` }))
 
-void test('the first call after a reassignment stores each record at most twice, and admin clients see the real leaders', async (t) => {
-  const { admin, connectProducer, reassign, copiesOf } = await setUp(t)
-  const senders = await Promise.all(Object.values(kinds).map(connectProducer))
-  for (const send of senders) await send(toBoth('before'))
-  await reassign()
-  for (const [at, send] of senders.entries()) {
-    await send(toBoth(at))
-    assert.deepEqual(await copiesOf(toBoth(at)), [1, 2])
-  }
-  const { topics } = await admin.fetchTopicMetadata({ topics: [topic] })
-  assert.deepEqual(new Set(topics[0].partitions.map((it) => it.leader)), new Set([1]))
-})
-
-void test('by default, that call loses a record', async (t) => {
-  const { connectProducer, reassign, copiesOf } = await setUp(t, { config: {} })
-  const send = await connectProducer()
-  await send(toBoth('before'))
-  await reassign()
-  await send(toBoth('after'))
-  assert.deepEqual(await copiesOf(toBoth('after')), [0, 1])
-})
-
-void test('by default, a transaction that kafkajs retries correctly holds each record once', async (t) => {
-  const { connectProducer, reassign, copiesOf } = await setUp(t, { config: {} })
-  const send = await connectProducer(kinds.transactional)
-  await send(toBoth('before'))
-  await reassign([3, 1])
-  await send(toBoth('after'))
-  assert.deepEqual(await copiesOf(toBoth('after')), [1, 1])
-})
-
-void test('further retries of a call store no further copies', async (t) => {
-  const { cluster, connectProducer, reassign, copiesOf } = await setUp(t)
-  const send = await connectProducer({ idempotent: true, retry: { retries: 50, initialRetryTime: 50, maxRetryTime: 50 } })
-  await send(toBoth('before'))
-  await reassign([3, 1])
-  await cluster.dropNextResponse('Produce', { broker: 3, times: 10 })
-  await send(toBoth('after'))
-  assert.deepEqual(await copiesOf(toBoth('after')), [1, 2])
-})
-
-const faults = {
-  kill: ({ cluster }) => cluster.broker(2).kill(),
-  'clean stop': ({ cluster }) => cluster.broker(2).stop(),
-  reassignment: ({ reassign }) => reassign(),
-  async pause({ cluster }) {
-    await cluster.broker(2).pause()
-    await cluster.waitForLeader(topic, 0, { not: 2 })
-    await cluster.broker(2).resume()
-  },
+function assertNoLoss(results) {
+  assert.deepEqual([results.keyed.lost, results.keyless.lost], [0, 0], JSON.stringify(results))
 }
 
 for (const [name, fault] of Object.entries(faults)) {
-  void test(`calls that one broker has acknowledged before a ${name} lose nothing`, async (t) => {
-    const world = await setUp(t)
-    const { cluster, connectProducer, copiesOf } = world
-    const calls = []
-    for (const [kind, options] of Object.entries(kinds)) {
-      for (const build of [toBoth, withoutKeys]) {
-        const id = `${kind} ${build.name}`
-        const send = await connectProducer({ ...options, transactionalId: options.transactionalId && id })
-        await send(toBoth('before'))
-        calls.push({ send, messages: build(id) })
-      }
+  void test(`default producers under load lose nothing in a ${name} of another leader, and then of their gateway`, async (t) => {
+    const cluster = await startCluster({ brokers: 3 })
+    t.after(() => cluster.stop())
+    const twice = async (progress) => {
+      await fault(cluster, 2)
+      await progress()
+      await cluster.heal()
+      await fault(cluster, 1)
     }
-    const delay = await cluster.delayNext('Produce', { broker: 2, times: calls.length, ms: 1500 })
-    const results = Promise.allSettled(calls.map(({ send, messages }) => send(messages)))
-    await delay.waitUntilFired({ times: calls.length })
-    await cluster.waitForRecords(topic, 2 * calls.length, { partition: 1, isolationLevel: 'read_uncommitted' })
-    await fault(world)
-    for (const [at, { status, reason }] of (await results).entries()) {
-      const { messages } = calls[at]
-      // kafkajs rejects a commit whose coordinator has stopped.
-      if (status === 'rejected') assert.match(messages[0].value, /^transactional/, reason)
-      else assert.ok(!(await copiesOf(messages)).includes(0), `the call with "${messages[0].value}" has lost records`)
-    }
+    assertNoLoss(await loadDuring(cluster, name, twice))
   })
 }
 
-void test('no socket stays open after a retry has reconnected to an expired alias', async (t) => {
-  const { cluster, admin, kafka, reassign } = await setUp(t)
-  const sockets = []
-  let isReachable = true
-  let refusals = 0
-  const socketFactory = ({ host, port, onConnect }) => {
-    if (!isReachable && cluster.broker(3).address.endsWith(`:${port}`)) throw new Error(`ECONNREFUSED ${(refusals += 1)}`)
-    sockets.push(connect({ host, port }, onConnect))
-    return sockets.at(-1)
+void test('that also holds over TLS to IPv4 addresses, with a socket factory that accepts only the advertised ones', async (t) => {
+  const cluster = await startCluster({ brokers: 3, secure: true })
+  t.after(() => cluster.stop())
+  const socketFactory = ({ host, port, ssl, onConnect }) => {
+    assert.ok(cluster.bootstrapServers.includes(`${host}:${port}`))
+    return tls.connect({ host, port, ...ssl }, onConnect)
   }
-  const retry = { retries: 100, maxRetryTime: 300 }
-  const producer = kafka({ socketFactory }).producer({ createPartitioner: Partitioners.DefaultPartitioner, retry })
-  await producer.connect()
-  await producer.send({ topic, messages: toBoth('before') })
-  await reassign([3, 1])
-  isReachable = false
-  const call = producer.send({ topic, messages: toBoth('after') })
-  await until('the retry has tried the aliases', () => refusals > 0)
-  await admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas: [1, 2] }] }] })
-  await call
-  await producer.disconnect()
-  await until('all sockets have closed', () => sockets.every((it) => it.destroyed), { timeoutMs: 10_000 })
+  assertNoLoss(await loadDuring(cluster, 'tls', () => cluster.broker(2).kill(), { socketFactory }))
 })
 
-void test('doctor names connected kafkajs producers, and no other client', async (t) => {
-  const { cluster, connectProducer } = await setUp(t, { config: {} })
+void test('the first call after a leader change stores each record once, and reports its offsets', async (t) => {
+  const { connectProducer, reassign, copiesOf, errors } = await setUp(t)
+  const [keyed, keyless] = [await connectProducer(), await connectProducer()]
+  for (const send of [keyed, keyless]) await send(toBoth('before'))
+  await reassign([1, 3])
+  const results = await keyed(toBoth('after'))
+  assert.deepEqual(
+    results.map((it) => `${it.partition} at ${it.baseOffset}`),
+    ['0 at 2', '1 at 2'],
+  )
+  await keyless(withoutKeys('keyless'))
+  assert.deepEqual(await copiesOf([...toBoth('after'), ...withoutKeys('keyless')]), [1, 1, 1, 1, 1])
+  assert.deepEqual(errors, [])
+})
+
+void test('records without keys survive a retry without a leader change', async (t) => {
+  const { cluster, admin, connectProducer, copiesOf, errors } = await setUp(t)
+  const alter = (replicas) => admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas }] }] })
+  await admin.alterConfigs({ resources: [{ type: 2, name: topic, configEntries: [{ name: 'min.insync.replicas', value: '2' }] }] })
+  await alter([2, 3])
+  await cluster.broker(3).stop()
+  await cluster.waitForIsr(topic, 0, 1)
+  const send = await connectProducer({ retry: { retries: 100, maxRetryTime: 300 } })
+  const calls = ['a', 'b', 'c'].map(withoutKeys)
+  const results = Promise.all(calls.map(send))
+  await until('a partition has refused records', () => errors.some((it) => /fewer in-sync replicas/.test(it)))
+  await cluster.broker(3).restart()
+  await results
+  assert.ok(!(await copiesOf(calls.flat())).includes(0))
+})
+
+void test('concurrent calls keep their order on the way to another leader', async (t) => {
+  const { cluster, connectProducer } = await setUp(t)
+  const send = await connectProducer()
+  const values = Array.from({ length: 300 }, (_, at) => String(at))
+  await send([{ partition: 1, value: 'first' }])
+  const calls = []
+  for (const value of values) {
+    calls.push(send([{ partition: 0, value }]))
+    // kafkajs itself can swap calls that wait for its metadata lock.
+    await setImmediate()
+  }
+  await Promise.all(calls)
+  assert.deepEqual(
+    (await cluster.records(topic, { partition: 0 })).map((it) => String(it.value)),
+    values,
+  )
+})
+
+void test('idempotent and transactional producers store no record twice, also after their connections were idle', async (t) => {
+  const { connectProducer, reassign, copiesOf, errors } = await setUp(t, { config: { 'connections.max.idle.ms': 1500 } })
+  const senders = [await connectProducer({ idempotent: true }), await connectProducer({ transactionalId: 'writer' })]
+  const sendAll = async (name) => {
+    for (const [at, send] of senders.entries()) {
+      await send(toBoth(`${name} ${at}`))
+      assert.deepEqual(await copiesOf(toBoth(`${name} ${at}`)), [1, 1], errors.join())
+    }
+  }
+  await sendAll('first')
+  await reassign([3, 1])
+  await sendAll('moved')
+  const sockets = []
+  const socketFactory = ({ host, port, onConnect }) => (sockets.push(net.connect({ host, port }, onConnect)), sockets.at(-1))
+  const send = await connectProducer({ idempotent: true, metadataMaxAge: 1000 }, { clientId: 'idle', socketFactory })
+  await send([{ partition: 0, value: 'before' }])
+  await until('its connections have closed', () => sockets.every((it) => it.destroyed))
+  await send(toBoth('idle'))
+  assert.deepEqual(await copiesOf(toBoth('idle')), [1, 1])
+})
+
+/** Starts a consumer whose assigner records the leaders that it sees. */
+async function consume({ kafka, connected }, groupId, config, own) {
+  const seen = { leaders: [], values: [], fetchers: new Set(), joins: 0, fetches: 0 }
+  const assigner = (context) => {
+    const roundRobin = kafkajs.PartitionAssigners.roundRobin(context)
+    const assign = (group) => {
+      const partitions = context.cluster.findTopicPartitionMetadata(topic).toSorted((a, b) => a.partitionId - b.partitionId)
+      seen.leaders.push(partitions.map((it) => it.leader))
+      return roundRobin.assign(group)
+    }
+    return { ...roundRobin, assign }
+  }
+  const client = kafka({ clientId: 'shop', ...own })
+  const consumer = await connected(client.consumer({ groupId, maxWaitTimeInMs: 100, partitionAssigners: [assigner], ...config }))
+  consumer.on(consumer.events.GROUP_JOIN, () => (seen.joins += 1))
+  consumer.on(consumer.events.FETCH, ({ payload }) => (seen.fetchers.add(payload.nodeId), (seen.fetches += 1)))
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({ eachMessage: async ({ message }) => void seen.values.push(String(message.value)) })
+  return seen
+}
+
+void test("consumers and the admin client use the real leaders, although they share a producer's client id", async (t) => {
+  const world = await setUp(t, { config: { 'connections.max.idle.ms': 1500 } })
+  const send = await world.connectProducer()
+  await send(toBoth('first'))
+  const consumers = await Promise.all([200, 300, 2000, 2500].map((metadataMaxAge, at) => consume(world, `g${at}`, { metadataMaxAge })))
+  await until('each consumer has refreshed its metadata several times', () => consumers.every((it) => it.fetches > 200), {
+    timeoutMs: 60_000,
+  })
+  for (const { leaders, values, fetchers, joins } of consumers) {
+    assert.deepEqual(leaders, [[2, 1]])
+    assert.deepEqual([values.length, new Set(values)], [2, new Set(['first 0', 'first 1'])])
+    assert.deepEqual([fetchers, joins], [new Set(['1', '2', '3']), 1])
+  }
+  const { topics } = await world.admin.fetchTopicMetadata({ topics: [topic] })
+  assert.deepEqual(Object.fromEntries(topics[0].partitions.map((it) => [it.partitionId, it.leader])), { 0: 2, 1: 1 })
+  assert.deepEqual((await world.admin.describeCluster()).brokers.map((it) => it.nodeId).toSorted(), [1, 2, 3])
+})
+
+void test('a consumer without retries starts', async (t) => {
+  const world = await setUp(t)
+  await world.cluster.produce(topic, toBoth('first'))
+  const first = await consume(world, 'first')
+  await until('the coordinators are ready', () => first.values.length === 2)
+  const seen = await consume(world, 'second', {}, { clientId: 'impatient', retry: { retries: 0 } })
+  await until('it has read the records', () => seen.values.length === 2)
+})
+
+void test('a consumer gets no aborted record from overlapping transactions, whatever the keys and the fetch size', async (t) => {
+  const world = await setUp(t)
+  const open = async (transactionalId) => (await world.connected(world.kafka().producer({ transactionalId }))).transaction()
+  const [a, b, c] = [await open('a'), await open('b'), await open('c')]
+  const markerKey = Buffer.alloc(4)
+  for (const [at, sender] of [a, b, b, a, c, a, b].entries()) {
+    const value = (sender === c ? 'committed' : 'aborted').padEnd(1000)
+    await sender.send({ topic, messages: [{ partition: 0, key: at === 5 ? markerKey : null, value }] })
+  }
+  await Promise.all([a.abort(), b.abort(), c.commit()])
+  await world.cluster.produce(topic, [{ partition: 0, value: 'last' }])
+  const consumers = await Promise.all([1, 2500, 100_000].map((size) => consume(world, `g${size}`, { maxBytesPerPartition: size })))
+  await until('the last record', () => consumers.every((it) => it.values.includes('last')), { timeoutMs: 30_000 })
+  for (const { values } of consumers)
+    assert.deepEqual(
+      values.map((it) => it.trim()),
+      ['committed', 'last'],
+    )
+})
+
+void test('doctor names only the kafkajs producers that can lose records', async (t) => {
+  const { cluster, kafka, connected, connectProducer } = await setUp(t)
   const doctor = () => cliFor(cluster.bootstrapServers).ok('doctor')
   await cluster.produce(topic, toBoth('other client'))
-  const kafka = new Kafka({ brokers: cluster.bootstrapServers, logLevel: logLevel.NOTHING })
-  const wrapped = safeProducer(kafka, { createPartitioner: Partitioners.DefaultPartitioner })
-  t.after(() => wrapped.disconnect())
-  await wrapped.connect()
+  const wrapped = await connected(safeProducer(kafka(), { idempotent: true }))
   await wrapped.send({ topic, messages: toBoth('wrapped') })
+  await (
+    await connectProducer()
+  )(toBoth('default'))
   assert.doesNotMatch(await doctor(), /kafkajs/)
-  const send = await connectProducer()
-  await send(toBoth('first'))
-  assert.match(await doctor(), /probably use kafkajs, judging by their requests: "shop" at 127\.0\.0\.1\. .*safeProducer/s)
+  await (
+    await connectProducer({ idempotent: true }, { clientId: 'a' })
+  )(toBoth('idempotent'))
+  await (
+    await connectProducer({ allowAutoTopicCreation: false }, { clientId: 'b' })
+  )(toBoth('like an admin client'))
+  assert.match(await doctor(), /judging by their requests: "a" at 127\.0\.0\.1, "b" at 127\.0\.0\.1\. .*safeProducer/s)
 })

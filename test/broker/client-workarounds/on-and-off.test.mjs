@@ -17,12 +17,7 @@ import { RecordingProxy } from './recording-proxy.mjs'
 const { errorName } = await load('protocol/errors.js')
 const { readControlRecord } = await load('protocol/records/control-batches.js')
 
-const workaroundKeys = [
-  'odradek.kafkajs.producer.guard.enable',
-  'odradek.kafkajs.rejoin.enable',
-  'odradek.librdkafka.reconnect.enable',
-  'odradek.platformatic.failover.enable',
-]
+const workaroundKeys = ['odradek.kafkajs.rejoin.enable', 'odradek.librdkafka.reconnect.enable', 'odradek.platformatic.failover.enable']
 const timeoutMs = 30_000
 /** A broker recognizes a duplicate of a producer's last five batches. */
 const batchesKept = 5

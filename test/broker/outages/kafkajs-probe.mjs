@@ -1,6 +1,7 @@
 // kafkajs producers and group consumers that report their progress. clients.mjs defines the argument and the output.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, Partitioners } from 'kafkajs'
+import { safeProducer } from 'odradek/kafkajs'
 import '../../rig/kafkajs-guard.mjs'
 import { until } from '../../rig/processes.mjs'
 
@@ -18,7 +19,9 @@ async function produce(name, producer, partition) {
 }
 
 async function connect(kafka, { name, group, settings }) {
-  const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...settings })
+  const config = { createPartitioner: Partitioners.DefaultPartitioner, ...settings }
+  // The manual's tuned producer is a safeProducer, which does not depend on one gateway.
+  const producer = settings?.metadataMaxAge === undefined ? kafka.producer(config) : safeProducer(kafka, config)
   await producer.connect()
   await producer.send({ topic: name, messages: [{ value: 'connected' }] })
   const consumer = kafka.consumer({ groupId: group, ...settings })

@@ -41,7 +41,11 @@ const interfaces = {
 }
 
 /** Each has an upgrade step in the changelog. */
-const removed = { 'log events': ['disk-block-size-unknown', 'transactions-unavailable'] }
+const removed = {
+  'configuration keys': ['broker odradek.durability.default', 'broker odradek.kafkajs.producer.guard.enable'],
+  'metrics and labels': ['counter odradek_kafkajs_alias_responses_total'],
+  'log events': ['disk-block-size-unknown', 'transactions-unavailable', 'durability-default-stored'],
+}
 
 for (const [what, namesOf] of Object.entries(interfaces))
   test(`this build has the ${what} of ${version}`, { skip: withoutHistory(commit) }, async (t) => {

@@ -14,7 +14,7 @@ import { valuesOf, waitForEqualLogs } from './logs.mjs'
 const { Kafka, logLevel, Partitioners } = kafkajs
 const plainProducer = (kafka, config) => kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...config })
 const cases = [
-  { topic: 'plain', create: plainProducer, idempotent: false, expected: [['early', 'early'], ['late']] },
+  { topic: 'plain', create: plainProducer, idempotent: false, expected: [['early'], ['late']] },
   { topic: 'idempotent', create: plainProducer, idempotent: true, expected: [['early', 'early'], ['late']] },
   { topic: 'safe', create: safeProducer, idempotent: false, expected: [['early'], ['late']] },
   { topic: 'safe-idempotent', create: safeProducer, idempotent: true, expected: [['early'], ['late']] },
@@ -61,7 +61,8 @@ test('a call that a redirect splits loses no record, and safeProducer repeats no
   const messages = ['early', 'late'].map((value, partition) => ({ value, partition }))
   const calls = cases.map(async ({ topic, create, idempotent }) => (await connect(create(kafka, { idempotent }))).send({ topic, messages }))
   try {
-    await until('east has acknowledged the first parts', () => acknowledged.size === cases.length)
+    // The plain producer's call is one request to its gateway, so it is delayed as a whole.
+    await until('east has acknowledged the first parts', () => acknowledged.size === cases.length - 1)
     await waitForEqualLogs(east, west, ...acknowledged)
     await west.cli.ok('mirror promote east --redirect --max-pause 60s --yes')
   } finally {

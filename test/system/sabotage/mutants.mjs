@@ -11,6 +11,7 @@ import { electionMutants } from './mutants/elections.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
+import { kafkajsMutants } from './mutants/kafkajs.mjs'
 import { leaderChangeMutants } from './mutants/leader-changes.mjs'
 import { mirroringMutants } from './mutants/mirroring.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
@@ -65,5 +66,5 @@ export const mutants = [
   ...of('Mirroring', mirroringMutants),
   ...of('Deployment', deploymentMutants),
   ...of('ZooKeeper', ensembleMutants),
-  ...of('Client', clientMutants),
+  ...of('Client', [...clientMutants, ...kafkajsMutants]),
 ]

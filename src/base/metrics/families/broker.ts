@@ -36,9 +36,9 @@ export const brokerFamilies = {
     'Connections that were closed to send a transactional librdkafka producer to its group coordinator.',
   ),
   kafkajsRefusals: counter('odradek_kafkajs_produce_refusals_total', 'Always 0. Kept for existing dashboards.'),
-  kafkajsAliasResponses: counter(
-    'odradek_kafkajs_alias_responses_total',
-    'Metadata responses to kafkajs that named the leaders by aliases.',
+  kafkajsForwardedBytes: counter(
+    'odradek_kafkajs_forwarded_bytes_total',
+    "Bytes of records that the broker forwarded from kafkajs producers to the partitions' leaders.",
   ),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
   platformaticRedirects: counter('odradek_platformatic_redirects_total', 'Fetches that sent @platformatic/kafka to look for new leaders.'),

@@ -10,6 +10,8 @@ import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult, Session
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { readCommitted } from '../../replicas/committed-read.ts'
+import { resemblesKafkajsFetch } from '../kafkajs-recognition.ts'
+import { readWithoutAborted } from './without-aborted.ts'
 import { readForConsumer } from '../../replicas/consumer-read.ts'
 import {
   admitFetch,
@@ -110,6 +112,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** Replaces the session's memory of sent high watermarks for such a follower if it has no session. */
   private readonly highWatermarksOnArrival: Map<SessionPartition, Offset> | null
   private readonly apiVersion: number
+  private readonly isKafkajs: boolean
   private deadline: Millis
   /** The response size limit, which also caps `minBytes`. */
   private readonly bytesMax: number
@@ -139,6 +142,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.throttle = context.throttle
     this.onWait = context.onWait
     this.apiVersion = context.apiVersion
+    this.isKafkajs = resemblesKafkajsFetch(request, context)
     const replicaId = byReplicaState ? request.replicaState.replicaId : request.replicaId
     this.fetcher = {
       replicaId,
@@ -547,7 +551,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
   ): ReadOutcome | Promise<ReadOutcome> {
     const acceptsRange = this.connection.sendsFileRanges === true
     const fetch = { offset, maxBytes, untilOffset, minOneMessage, acceptsRange, apiVersion: this.apiVersion, clock: this.deps.clock }
-    return this.fetcher.readCommitted ? readCommitted(source, fetch) : readForConsumer(source.log, fetch)
+    if (!this.fetcher.readCommitted) return readForConsumer(source.log, fetch)
+    return this.isKafkajs ? readWithoutAborted(source, fetch) : readCommitted(source, fetch)
   }
 
   private notHosted(partition: SessionPartition): FetchedPartition {

@@ -4,7 +4,7 @@ import { NO_UUID } from '../../../base/units.ts'
 import { type BatchOptions, buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { contextOf } from '../../../sim/broker/fake-broker.ts'
 import { KafkajsConnections } from './kafkajs-connections.ts'
-import { kafkajsVersions } from './recognition.ts'
+import { kafkajsVersions } from '../../api/kafkajs-recognition.ts'
 
 function setUp() {
   const connections = new KafkajsConnections()
@@ -23,13 +23,15 @@ function setUp() {
   return { connections, closeListeners, contextAt, produce }
 }
 
-test('a kafkajs producer is recognized, and forgotten when its connection closes', () => {
+test('an idempotent kafkajs producer is reported, and forgotten when its connection closes', () => {
   const { connections, closeListeners, produce } = setUp()
-  const connection = produce()
+  assert.equal(produce()?.role, 'plain')
+  assert.deepEqual(connections.unprotectedProducers(), [])
+  const connection = produce({ producerId: 7 })
   assert.ok(connection)
-  assert.deepEqual(connections.unwrappedProducers(), [{ clientId: connection.clientId, host: connection.host }])
+  assert.deepEqual(connections.unprotectedProducers(), [{ clientId: connection.clientId, host: connection.host }])
   for (const run of closeListeners) run()
-  assert.deepEqual(connections.unwrappedProducers(), [])
+  assert.deepEqual(connections.unprotectedProducers(), [])
 })
 
 test('one request with another version excludes the connection', () => {

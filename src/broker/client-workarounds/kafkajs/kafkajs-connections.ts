@@ -1,69 +1,105 @@
 import { viewBytes } from '../../../base/borrowed.ts'
+import { BoundedCache } from '../../../base/bounded-cache.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../../network/server/handlers.ts'
+import { truncated } from '../../../network/server/list-connections.ts'
+import { handshakeApis } from '../../../network/server/referral.ts'
+import { type ApiName, apis } from '../../../protocol/apis.ts'
+import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import { isSafeProducerTimeout } from '../../../protocol/safe-producer-mark.ts'
-import { kafkajsVersions } from './recognition.ts'
+import { kafkajsVersions } from '../../api/kafkajs-recognition.ts'
 
 export interface KafkajsClient {
   readonly clientId: string
   readonly host: string
 }
 
+/**
+ *   unknown     only ApiVersions and Metadata so far, which every kind of client sends alike
+ *   plain       a producer without idempotence
+ *   wrapped     a producer from `odradek/kafkajs`
+ *   idempotent  a producer with a producer id, and so every transactional one
+ *   fetcher     a consumer's connection for Fetch requests
+ *   other       a request that a plain producer never sends
+ *
+ * A Produce request corrects any earlier guess.
+ */
+export type Role = 'unknown' | 'plain' | 'wrapped' | 'idempotent' | 'fetcher' | 'other'
+
 /** The producers, consumers and admin clients of one `Kafka` object share their address and client id, but no connection. */
 export interface KafkajsConnection extends KafkajsClient {
-  /** `unknown` until a request that only a producer sends. `wrapped`: a producer from `odradek/kafkajs`. */
-  role: 'unknown' | 'producer' | 'wrapped'
+  role: Role
+  /** It began with ApiVersions, which a kafkajs client sends only to a bootstrap address. */
+  readonly isBootstrap: boolean
+  /** The broker has accepted a Produce request on it. */
   hasWritten: boolean
-  /** The observed requests, and the Produce requests without topics among them. */
-  readonly requests: { all: number; empty: number }
+  /** The latest Metadata request on it had `allowAutoTopicCreation: false`. */
+  forbidsTopicCreation: boolean
+  /** The latest successful Metadata response on it. */
+  view: 'none' | 'real' | 'gateway'
+  /** The first topic of a fetcher's latest request. */
+  fetchedTopic: string | null
 }
+
+const rememberedClientsMax = 10_000
+const versionsByApi: Partial<Record<ApiName, number>> = kafkajsVersions
 
 /** The open connections whose requests all resemble those of kafkajs 2. */
 export class KafkajsConnections {
   private readonly open = new Set<KafkajsConnection>()
   /** Null for a connection of another library. */
   private readonly known = new WeakMap<ConnectionContext, KafkajsConnection | null>()
+  /** Another library's later connections can begin like those of kafkajs, with Metadata v6. */
+  private readonly otherLibraries = new BoundedCache<string, true>(rememberedClientsMax)
+
+  /** Undefined before the connection's first request, and null for another library. */
+  get(socket: ConnectionContext): KafkajsConnection | null | undefined {
+    return this.known.get(socket)
+  }
 
   /** Returns the request's connection, or null if it belongs to another library. */
-  observe(api: keyof typeof kafkajsVersions, context: RequestContext): KafkajsConnection | null {
+  observe(api: ApiName, context: RequestContext): KafkajsConnection | null {
     const known = this.known.get(context.connection)
     if (known === null) return null
-    if (context.apiVersion !== kafkajsVersions[api]) {
-      this.exclude(context.connection)
-      return null
-    }
-    const connection = known ?? this.add(context)
-    connection.requests.all += 1
+    if (context.apiVersion !== (versionsByApi[api] ?? context.apiVersion)) return this.exclude(context)
+    const connection = known ?? this.add(context, api === 'apiVersions')
+    if (api === 'fetch') connection.role = 'fetcher'
+    else if (!isSentByPlainProducer(api) && (connection.role === 'unknown' || connection.role === 'plain')) connection.role = 'other'
     return connection
   }
 
   observeProduce(request: HandlerRequest<'produce'>, context: RequestContext): KafkajsConnection | null {
     const connection = this.observe('produce', context)
-    if (connection === null) return null
-    if (!connection.hasWritten && hasForeignBatch(request)) {
-      this.exclude(context.connection)
-      return null
-    }
-    // With acks=0, kafkajs sees no errors from brokers.
-    if (request.acks === 0) return connection
-    connection.hasWritten = true
-    connection.role = isSafeProducerTimeout(request.timeoutMs) ? 'wrapped' : 'producer'
+    const records = request.topicData[0]?.partitionData[0]?.records
+    if (connection === null || !records) return connection
+    const header = headerOrProblem(viewBytes(records), 0)
+    if (typeof header === 'string' || isFromOtherLibrary(header)) return this.exclude(context)
+    if (isSafeProducerTimeout(request.timeoutMs)) connection.role = 'wrapped'
+    else connection.role = header.producerId < 0 ? 'plain' : 'idempotent'
     return connection
   }
 
-  /** The clients that have written through an open connection, without `odradek/kafkajs`. */
-  unwrappedProducers(): readonly KafkajsClient[] {
-    const writers = [...this.open].filter((it) => it.hasWritten && it.role === 'producer')
+  /** Whether an earlier connection with this address and client id came from another library. */
+  wasOtherLibrary(client: KafkajsClient): boolean {
+    return this.otherLibraries.get(keyOfClient(client)) === true
+  }
+
+  /** The connected producers that are neither behind a gateway from their first call, nor from `odradek/kafkajs`. */
+  unprotectedProducers(): readonly KafkajsClient[] {
+    const writers = [...this.open].filter((it) => it.role === 'idempotent' || (it.role === 'plain' && it.forbidsTopicCreation))
     return [...new Map(writers.map(({ clientId, host }) => [`${host} ${clientId}`, { clientId, host }])).values()]
   }
 
-  private add({ connection: socket, clientId }: RequestContext): KafkajsConnection {
+  private add({ connection: socket, clientId }: RequestContext, isBootstrap: boolean): KafkajsConnection {
     const connection: KafkajsConnection = {
       clientId,
       host: socket.canonicalHost,
       role: 'unknown',
+      isBootstrap,
       hasWritten: false,
-      requests: { all: 0, empty: 0 },
+      forbidsTopicCreation: false,
+      view: 'none',
+      fetchedTopic: null,
     }
     this.open.add(connection)
     this.known.set(socket, connection)
@@ -71,18 +107,25 @@ export class KafkajsConnections {
     return connection
   }
 
-  private exclude(socket: ConnectionContext): void {
+  private exclude({ connection: socket, clientId, apiKey }: RequestContext): null {
     const connection = this.known.get(socket)
     if (connection) this.open.delete(connection)
     this.known.set(socket, null)
+    // A library that negotiates its versions shows that at the start of each connection.
+    if (apiKey !== apis.apiVersions.key) this.otherLibraries.set(keyOfClient({ host: socket.canonicalHost, clientId }), true)
+    return null
   }
 }
 
+export function keyOfClient({ host, clientId }: KafkajsClient): string {
+  return `${host} ${truncated(clientId)}`
+}
+
+function isSentByPlainProducer(api: ApiName): boolean {
+  return api === 'metadata' || api === 'produce' || handshakeApis.has(api)
+}
+
 /** kafkajs writes 0 for a missing leader epoch and producer epoch. Other libraries write -1 for at least one, or omit the max timestamp. */
-function hasForeignBatch({ topicData }: HandlerRequest<'produce'>): boolean {
-  const records = topicData[0]?.partitionData[0]?.records
-  // A retry of kafkajs sends an empty request to a broker that has lost its partitions.
-  if (!records) return false
-  const header = headerOrProblem(viewBytes(records), 0)
-  return typeof header === 'string' || header.leaderEpoch !== 0 || header.producerEpoch < 0 || header.maxTimestamp < 0
+function isFromOtherLibrary(header: BatchHeader): boolean {
+  return header.leaderEpoch !== 0 || header.producerEpoch < 0 || header.maxTimestamp < 0
 }

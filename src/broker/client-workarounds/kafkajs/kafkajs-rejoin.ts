@@ -14,7 +14,7 @@ import { BrokerChannel, type BrokerRequests } from '../../channels/broker-channe
 import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import { recentSwitchOffset } from '../../replicas/features/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { mayBeKafkajs } from './recognition.ts'
+import { resemblesKafkajsFetch } from '../../api/kafkajs-recognition.ts'
 import { type CoordinatorMove, findMovedMembers, hasCommitted, type MovedMember } from './moved-members.ts'
 import { siteMembers } from './site-members.ts'
 
@@ -140,7 +140,7 @@ export class KafkajsRejoin {
 
   guard(fetch: Handler<'fetch'>): Handler<'fetch'> {
     return (request, context) => {
-      if (!resemblesKafkajs(request, context)) return fetch(request, context)
+      if (!resemblesKafkajsFetch(request, context)) return fetch(request, context)
       this.remember(request.topics, context)
       if (this.moves.size === 0) return fetch(request, context)
       this.expireMoves()
@@ -269,7 +269,7 @@ function rejoinAfterSwitch(
     return !(await Promise.all(owners.map((it) => hasCommitted(brokers, it, partitionsOf(it.groupId))))).includes(false)
   }
   return (request, context) => {
-    if (!resemblesKafkajs(request, context) || checked.has(context.connection)) return fetch(request, context)
+    if (!resemblesKafkajsFetch(request, context) || checked.has(context.connection)) return fetch(request, context)
     checked.add(context.connection)
     const ahead = request.topics
       .flatMap(({ topic, partitions }) => partitions.map(({ partition, fetchOffset }) => ({ topic, partition, fetchOffset })))
@@ -289,12 +289,6 @@ function rejoinResponse(topics: FetchTopics): ResponseDraftOf<'fetch'> {
     partitions: partitions.map(({ partition }) => withoutRecords(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)),
   }))
   return { responses }
-}
-
-/** kafkajs does not send its name. It uses neither fetch sessions nor leader epochs. */
-function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, context: RequestContext): boolean {
-  if (!mayBeKafkajs('fetch', context)) return false
-  return replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
 }
 
 function hasPartition(topics: FetchTopics, { topic, partition }: Partition): boolean {

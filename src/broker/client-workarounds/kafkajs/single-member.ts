@@ -9,7 +9,7 @@ import {
 } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { mayBeKafkajs } from './recognition.ts'
+import { mayBeKafkajs } from '../../api/kafkajs-recognition.ts'
 import { standardAssignors } from './moved-members.ts'
 
 /** A connection whose member id the coordinator has refused. */

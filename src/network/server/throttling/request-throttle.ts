@@ -9,7 +9,7 @@ import { ClientQuotas, type MeteredQuota } from '../../security/quotas/client-qu
 import type { RequestContext } from '../handlers.ts'
 import { isNodeRequest } from './node-requests.ts'
 import { ThrottleLog } from './throttle-log.ts'
-import { isMoverClientId } from '../../../protocol/senders.ts'
+import { isKafkajsGatewayClientId, isMoverClientId } from '../../../protocol/senders.ts'
 
 export interface NodeQuotasDeps {
   readonly clock: Clock
@@ -83,7 +83,9 @@ export class RequestThrottle {
 
   onDecoded(request: object, requestBytes: number): void {
     const { context, node } = this
-    this.isExempt = (isNodeRequest(request, context) || isMoverClientId(context.clientId)) && node.deps.isNode(context)
+    // A gateway has charged the records that it forwards to their producer.
+    const isBrokerWrite = isMoverClientId(context.clientId) || isKafkajsGatewayClientId(context.clientId)
+    this.isExempt = (isNodeRequest(request, context) || isBrokerWrite) && node.deps.isNode(context)
     if (this.isExempt || context.apiKey !== apis.produce.key) return
     const now = this.now()
     const quota = node.current.produce.ofClient(context.principal.name, context.clientId, now)

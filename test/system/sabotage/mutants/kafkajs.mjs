@@ -1,0 +1,40 @@
+// Bugs in the workarounds that keep kafkajs from losing records, or from delivering aborted ones.
+const edit = (file, find, replace) => ({
+  edits: [{ file: `broker/client-workarounds/kafkajs/${file}.ts`, find, replace }],
+  detectors: [{ test: 'broker/cluster-tests/clients/kafkajs-gateway.test.ts' }],
+})
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const kafkajsMutants = [
+  {
+    name: 'a kafkajs producer gets a gateway only after its first write',
+    history: 'Odradek 0.8.0 and Kafka: a retry skips the broker that has acknowledged another part of the call',
+    rule: 'CL-2',
+    ...edit('gateway-clients', "return connection.role === 'unknown'\n", 'return false\n'),
+  },
+  {
+    name: 'a kafkajs gateway acknowledges a batch that no leader has',
+    history: 'Hypothetical: a forwarded request without a response counts as a success',
+    rule: 'CL-2',
+    ...edit('produce-forwarder', '?.result ?? notLeader(batch.index)', '?.result ?? { index: batch.index, errorCode: ErrorCode.NONE }'),
+  },
+  {
+    name: 'a kafkajs gateway forwards a batch that its client may not write',
+    history: "Hypothetical: the leader sees only the broker's principal",
+    rule: 'C-2',
+    ...edit('produce-forwarder', 'accessOf(context).has(apis.produce.rules.topic, topic) ? leader : config.nodeId', 'leader'),
+  },
+  {
+    name: "a kafkajs gateway stores a part of an idempotent producer's request",
+    history: 'Hypothetical: the retry gives the same sequence numbers to other records',
+    rule: 'CL-1',
+    ...edit('gateway', 'if (isIdempotent && mayHaveGateway) return refuseProduce(request)', ''),
+  },
+  {
+    name: 'kafkajs gets the batches of aborted transactions',
+    history: 'Odradek 0.8.0 and Kafka: kafkajs delivers a record of the second of two overlapping aborted transactions',
+    rule: 'T-2',
+    edits: [{ file: 'broker/api/fetch/without-aborted.ts', find: "if (!('aborted' in read)) return read", replace: 'return read' }],
+    detectors: [{ test: 'broker/api/fetch/without-aborted.test.ts' }],
+  },
+]
