@@ -19,6 +19,7 @@ import { ask, batchOf, createTopic, requestMs, textsOf } from '../../../sim/clus
 import { ClusterWorld, type ClusterWorldOptions } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { StartupGate } from '../../listeners/startup-gate.ts'
+import { withoutFsync } from '../../../sim/without-fsync.ts'
 
 const limit = { timeoutMs: requestMs }
 const brokerOf = (world: ClusterWorld, id: number) => world.node(id).incarnation?.broker ?? assert.fail(`node ${id} is down`)
@@ -120,7 +121,7 @@ test('records outlive their frame while they are compared with a stored batch', 
 
 test('a request that does not wait creates no promise', async (t) => {
   const authorizer = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS' }
-  const { world, handlers } = await oneBroker(t, {}, authorizer)
+  const { world, handlers } = await oneBroker(t, {}, { ...authorizer, ...withoutFsync })
   await createTopic(world, 't', 1)
   await world.run(Promise.resolve(produce(handlers, batchOf('a'))))
   let promises = 0

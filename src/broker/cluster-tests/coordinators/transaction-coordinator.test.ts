@@ -203,7 +203,7 @@ test('a topic that is deleted during a transaction does not keep it from complet
 })
 
 test('with too few brokers, the lookup is retriable and one warning names the setting', async () => {
-  const world = new ClusterWorld(1, 6)
+  const world = new ClusterWorld(1, 6, { 'transaction.state.log.replication.factor': '3' })
   await world.startAll()
   for (let tries = 0; tries < 3; tries += 1) {
     assert.equal((await find(world))?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
