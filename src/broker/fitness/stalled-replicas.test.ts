@@ -7,6 +7,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { isMetadata, slowDisk } from '../../sim/campaign/slow/fault.ts'
 import { createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { withoutFsync } from '../../sim/without-fsync.ts'
 
 /** After a leader change between slow disks, a produce can take as long as five slow fsyncs. */
 const limit = { timeoutMs: 25_000 }
@@ -99,8 +100,8 @@ test('a follower whose disk has stalled stays if the ISR needs it', async () => 
   assert.equal(world.partition('t', 0), before)
 })
 
-test('without flush.messages, no write waits for a stalled fsync', async () => {
-  const { world, produce } = await cluster(2, {})
+test('without fsyncs, no write waits for a stalled fsync', async () => {
+  const { world, produce } = await cluster(2, {}, withoutFsync)
   await produce()
   stall(world, world.leaderOf('t', 0), 30_000)
   for (let i = 0; i < 30; i++) {

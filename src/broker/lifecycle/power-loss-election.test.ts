@@ -7,6 +7,7 @@ import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { withoutFsync } from '../../sim/without-fsync.ts'
 
 const at = { topic: 't', partition: 0 }
 const value = (text: string) => [{ value: Buffer.from(text) }]
@@ -17,7 +18,7 @@ const written = ['a', 'b', 'c', 'd', 'e']
  * min.insync.replicas=2.
  */
 async function setUp(seed: number, properties: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(7, seed, properties)
+  const world = new ClusterWorld(7, seed, { ...withoutFsync, ...properties })
   await world.startAll()
   await createTopic(world, 't', 3, { 'min.insync.replicas': '2' })
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 5_000)

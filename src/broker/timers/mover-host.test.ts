@@ -17,6 +17,7 @@ import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { loseStateFrom, stateLogEnd } from '../../sim/transaction-loss/cluster.ts'
 import { describeQueue } from '../../admin/queues/describe-queue.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
+import { withoutFsync } from '../../sim/without-fsync.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
   const failures: string[] = []
@@ -71,7 +72,7 @@ for (const [lost, keptRecords] of [
   ["the mover's transactional id", -Infinity],
 ] as const)
   test(`jobs come due after a power loss has taken ${lost}`, async () => {
-    const { world, send, expectAll } = await start({ properties: { 'transaction.state.log.num.partitions': '1' } })
+    const { world, send, expectAll } = await start({ properties: { ...withoutFsync, 'transaction.state.log.num.partitions': '1' } })
     await send(100)
     await expectAll(2_000)
     const end = stateLogEnd(world) + keptRecords

@@ -143,7 +143,7 @@ test('the deletion of a topic deletes its state', async () => {
 })
 
 test('a call fails at its time limit while the state topic cannot be created, and the log names the setting', async () => {
-  const world = new ClusterWorld(1, 6)
+  const world = new ClusterWorld(1, 6, { 'share.coordinator.state.topic.replication.factor': '3' })
   await world.startAll()
   const key = { groupId: 'g', topicId: await createTopic(world, 't', 1), partition: 0 }
   const { sharePersister } = brokerOf(world, 1)

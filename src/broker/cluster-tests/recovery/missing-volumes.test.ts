@@ -10,6 +10,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../../sim/disk-image.ts'
+import { neverFlush } from '../../../sim/without-fsync.ts'
 
 interface Setup {
   readonly quorum?: 'kraft' | 'zookeeper'
@@ -194,7 +195,7 @@ test('the last in-sync broker does not lead after the directory of its replica w
 })
 
 test('health warns after a sole replica has lost power, but not after a kill or the deletion of a topic', async () => {
-  const { world, ids } = await setUp({ replicas: 1 })
+  const { world, ids } = await setUp({ replicas: 1, configs: { 'flush.messages': neverFlush } })
   await createTopic(world, 'u', 2)
   await world.run(world.client().produce({ topic: 'u', partition: 0 }, [{ value: Buffer.from('a') }], { timeoutMs: requestMs }))
   await world.stop(2)

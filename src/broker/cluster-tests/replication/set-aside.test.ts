@@ -21,6 +21,7 @@ import { ask, batchOf, produceRaw, textsOf } from '../../../sim/cluster-requests
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { readAll } from '../../../sim/log-world.ts'
 import { storageReport } from '../../replicas/storage-report.ts'
+import { withoutFsync } from '../../../sim/without-fsync.ts'
 
 const at = { topic: 't', partition: 0 }
 type Quorum = 'kraft' | 'zookeeper'
@@ -220,7 +221,7 @@ for (const hasCrashed of [false, true])
 
 /** Broker 2 returns from a crash, during which its replica was moved away. */
 async function withSpareCopy() {
-  const cluster = await setUp()
+  const cluster = await setUp('kraft', withoutFsync)
   const { world, admin, untilIsr, list, problems } = cluster
   world.kill(2)
   await world.run(reassign(admin, [{ ...at, to: [3] }]))
