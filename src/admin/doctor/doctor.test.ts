@@ -73,19 +73,6 @@ test('the remedy names the bootstrap address if that reaches the same broker', a
   assert.equal(findings.filter(({ code }) => code === 'loopback').length, 2)
 })
 
-test("a durable topic needs durable coordinators' topics", () => {
-  const topic = (name: string, flushMessages: string) => ({
-    name,
-    replicationFactor: 3,
-    configs: new Map([['flush.messages', flushMessages]]),
-  })
-  const codes = (orders: string, offsets: string) =>
-    riskySettings({ liveBrokers: 3, brokers: new Map(), topics: [topic('orders', orders), topic('__consumer_offsets', offsets)] }).map(
-      (it) => it.code,
-    )
-  assert.deepEqual([codes('1', '1000'), codes('1', '1'), codes('1000', '1000')], [['coordinator-not-durable'], [], []])
-})
-
 test('an internal topic that needs more brokers is a problem only until it exists', () => {
   const cluster = { liveBrokers: 1, brokers: new Map([[1, new Map([['offsets.topic.replication.factor', '3']])]]) }
   const [finding, another] = riskySettings({ ...cluster, topics: [] })

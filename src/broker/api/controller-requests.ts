@@ -5,6 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { resentTags } from '../../protocol/resent-request.ts'
 import type { Struct } from '../../protocol/response-layout.ts'
 import type { HandlerContext } from './context.ts'
+import { retryingWhileStarting } from './create-topics.ts'
 import { groupDenialRefusal } from './group-denials.ts'
 import { forward } from '../channels/forwarding.ts'
 
@@ -29,6 +30,7 @@ export function controllerRequests(broker: HandlerContext): ForwardingHandlers {
   const handlers = Object.fromEntries(names.map((name) => [name, forwardingHandler(broker, name)])) as unknown as ForwardingHandlers
   return {
     ...handlers,
+    createTopics: retryingWhileStarting(broker.clock, handlers.createTopics),
     createAcls: (request, context) => groupDenialRefusal(broker, request, context) ?? handlers.createAcls(request, context),
     addRaftVoter: (request, context) =>
       handlers.addRaftVoter({ ...request, timeoutMs: Math.min(request.timeoutMs, addVoterWaitMsMax) }, context),

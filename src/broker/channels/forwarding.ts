@@ -42,7 +42,7 @@ export interface ForwardingContext {
 /** Longest time that a response waits for this broker's metadata to catch up with the controller. */
 export const metadataWaitMsMax: Millis = 5_000
 /** Share of a request's own `timeoutMs` after which the wait ends, so that the response arrives before the client gives up. */
-const requestTimeoutShare = 0.8
+export const requestTimeoutShare = 0.8
 
 /**
  * Returns REQUEST_TIMED_OUT if no controller responds within `request.timeout.ms`, and UNKNOWN_SERVER_ERROR if it rejects the envelope.

@@ -143,7 +143,7 @@ test('a recovery of the metadata needs unknown:topics', async () => {
   await world.startAll()
   const { disk, config } = world.node(1)
   const backup = imageOf(disk, config.metadataLogDir)
-  await world.run(createTopic(world.admin(), { name: 'late', partitions: 1 }))
+  await world.run(createTopic(world.admin(), { name: 'late', partitions: 1, replicationFactor: 1 }))
   await world.run(write(world, 'late'))
   await world.clock.advance(2_000)
   for (const id of [1, 2]) world.kill(id)

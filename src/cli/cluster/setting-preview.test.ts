@@ -224,5 +224,5 @@ test('the preview of a default says that topics may be hidden from the login', a
   const allTopics = { resourceType: 'TOPIC', patternType: 'LITERAL', resourceName: '*' } as const
   await world.run(createAcls(client, [{ ...allTopics, principal: 'User:other', host: '*', permission: 'ALLOW', operation: 'DESCRIBE' }]))
   await world.clock.advance(200)
-  assert.match(await messages(), /^unknown: .*You may not describe all topics/)
+  assert.match(await messages(), /,unknown: .*You may not describe all topics/)
 })

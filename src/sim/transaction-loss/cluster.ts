@@ -25,6 +25,7 @@ export function createWorld(
   const properties = {
     ...withoutFsync,
     'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': String(brokers),
     'transaction.state.log.num.partitions': '1',
     ...overrides,
   }

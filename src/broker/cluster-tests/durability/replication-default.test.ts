@@ -2,6 +2,7 @@
 // @always lost records
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createTopic } from '../../../admin/topic-changes.ts'
 import { joinWaitMs } from '../../../controller/state/cluster/node-joins.ts'
 import { describeConfigs } from '../../../network/client/configs.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -67,6 +68,14 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     world.start(3)
     await world.untilAllServe()
     assert.deepEqual(await autoCreate(world), all(3))
+  })
+
+  test(`a request for a topic waits for the last host (${quorum})`, async () => {
+    const world = new ClusterWorld(3, 1, small, { quorum })
+    for (const id of [1, 2]) world.start(id)
+    await world.clock.advance(5_000)
+    world.clock.after(3_000, () => world.start(3))
+    assert.equal((await world.run(createTopic(world.admin(), { name: 't' }))).replicationFactor, 3)
   })
 
   test(`a host that is away gets its replica (${quorum})`, async () => {

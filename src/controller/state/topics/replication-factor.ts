@@ -64,7 +64,7 @@ function classify({ image, settings, joins }: ControllerState, hosts: number): S
   const votingBrokers = brokers.filter((it) => settings.staticVoters.includes(it.id))
   const controllers = new Set([settings.nodeId, ...[...image.controllers.all(), ...votingBrokers].map((it) => it.id)])
   const joinedVoters = hasControllerRegistration(image.metadataVersion) ? controllers.size : Infinity
-  if (joinedVoters < settings.voterCount) return 'voter-missing'
+  if (joinedVoters < settings.voterCount) return joins.isRecent ? 'nodes-joining' : 'voter-missing'
   const areAllVotersBrokers =
     controllers.size >= settings.voterCount && [...controllers].every((id) => image.brokers.byId(id) !== undefined)
   // With ZooKeeper there are no voters, so nothing shows the number of nodes.
