@@ -24,8 +24,6 @@ x-environment: &environment
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: EXTERNAL:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
   KAFKA_LOG_DIRS: /var/lib/kafka/data
-  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
-  KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS: 900000
   # A browser on the host does not connect from the container's loopback. This setting gives full access to everyone who reaches port 9644,
   # including the other containers on the network, so keep that port published on 127.0.0.1.

@@ -1,16 +1,15 @@
+import { safeReplicationFactor } from './default-min-isr.ts'
+
 type Properties = Readonly<Record<string, number>>
 
 /**
- * The defaults that `odradek dev` and `startCluster()` share: replication that fits the cluster, and consumers that start and stop without
- * waiting. `given` holds the user's own properties, which the caller applies afterwards.
+ * The defaults that `odradek dev` and `startCluster()` share, so that nothing waits for a timeout when a topic is created or a
+ * consumer starts or stops. `given` holds the user's own properties, which the caller applies afterwards.
  */
 export function developmentPreset(brokers: number, given: Readonly<Record<string, unknown>>): Properties {
-  const replicas = Math.min(3, brokers)
+  const replicas = Math.min(safeReplicationFactor, brokers)
   const preset: Record<string, number> = {
-    'default.replication.factor': replicas,
-    'offsets.topic.replication.factor': replicas,
-    'transaction.state.log.replication.factor': replicas,
-    'share.coordinator.state.topic.replication.factor': replicas,
+    ...(replicas < safeReplicationFactor && smallClusterFactors(replicas)),
     // The first share group waits until all partitions of this topic are created.
     'share.coordinator.state.topic.num.partitions': replicas,
     'group.initial.rebalance.delay.ms': 0,
@@ -29,4 +28,14 @@ export function developmentPreset(brokers: number, given: Readonly<Record<string
     preset[`${prefix}.assignment.interval.ms`] = minimumOf('assignment.interval.ms')
   }
   return preset
+}
+
+/** The controller would choose the same factors, but only after waiting for further brokers. */
+function smallClusterFactors(brokers: number): Properties {
+  return {
+    'default.replication.factor': brokers,
+    'offsets.topic.replication.factor': brokers,
+    'transaction.state.log.replication.factor': brokers,
+    'share.coordinator.state.topic.replication.factor': brokers,
+  }
 }

@@ -96,15 +96,6 @@ export function singleNodeProperties(variables: readonly VariableEntry[]): reado
   return singleNodeDefaults.filter((it) => !variables.some(({ name }) => it.startsWith(`${name}=`)))
 }
 
-/** The internal topics of a cluster that has one broker. */
-export const singleReplicaProperties = {
-  'offsets.topic.replication.factor': '1',
-  'transaction.state.log.replication.factor': '1',
-  'transaction.state.log.min.isr': '1',
-  'share.coordinator.state.topic.replication.factor': '1',
-  'share.coordinator.state.topic.min.isr': '1',
-}
-
 const singleNodeDefaults: readonly string[] = [
   'process.roles=broker,controller',
   'node.id=1',
@@ -112,5 +103,4 @@ const singleNodeDefaults: readonly string[] = [
   'listeners=PLAINTEXT://:9092,CONTROLLER://:9093',
   'advertised.listeners=PLAINTEXT://localhost:9092',
   'controller.listener.names=CONTROLLER',
-  ...Object.entries(singleReplicaProperties).map(([name, value]) => `${name}=${value}`),
 ]

@@ -98,7 +98,7 @@ test("without any setting, --from-env or CLUSTER_ID selects the image's single n
     load({}, { CLUSTER_ID: 'c' }),
     load({ fromEnv: true }, { KAFKA_ODRADEK_HTTP_LISTENER: '0.0.0.0:9644' }),
   ]) {
-    assert.deepEqual([config.processRoles, config.offsetsTopicReplicationFactor], [['broker', 'controller'], 1])
+    assert.deepEqual([config.processRoles, config.offsetsTopicReplicationFactor], [['broker', 'controller'], null])
   }
   assert.throws(() => load({}, { KAFKA_BROKERS: 'a:9092' }), { exitCode: 64, message: /No configuration was found/ })
 })

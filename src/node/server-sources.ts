@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Log } from '../base/ports.ts'
-import { bitnamiDefaults, isForBitnami, singleReplicaWarning } from '../config/images/bitnami.ts'
+import { bitnamiDefaults, isForBitnami } from '../config/images/bitnami.ts'
 import { unsupportedImageFeatures } from '../config/images/unsupported.ts'
 import { brokerKey } from '../config/layers.ts'
 import {
@@ -55,7 +55,7 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   const root = imageRootOf(environment)
   const own = propertiesOfEnvironment(environment)
   // A file is complete, and no image applies its defaults or its own variables to one.
-  const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => exists(join(root, it)), log)
+  const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => exists(join(root, it)))
   const variables = [...defaults, ...own]
   const isConfigured = variables.some(({ name }) => brokerKey(name) !== undefined && replacesSingleNode(name))
   const isSingleNode = path === null && !isConfigured && overrides.length === 0
@@ -95,13 +95,8 @@ function adaptToOtherImages(
   environment: Environment,
   variables: readonly VariableEntry[],
   exists: (path: string) => boolean,
-  log: Log,
 ): readonly VariableEntry[] {
   const refusals = unsupportedImageFeatures(environment, variables, exists)
   if (refusals.length > 0) throw usageProblem(refusals)
-  if (!isForBitnami(environment)) return []
-  const defaults = bitnamiDefaults(environment, variables)
-  const hasSingleReplica = defaults.some((it) => it.name === 'offsets.topic.replication.factor' && it.value === '1')
-  if (hasSingleReplica) log.write('warn', 'property-warning', singleReplicaWarning)
-  return defaults
+  return isForBitnami(environment) ? bitnamiDefaults(environment, variables) : []
 }

@@ -36,7 +36,7 @@ export interface ClusterOptions {
   readonly schemaRegistry?: boolean | { readonly port?: number | undefined } | undefined
   /**
    * Server configuration for every node. Unknown keys are rejected, and so are listeners, node ids, log directories and quorum addresses.
-   * Unlike on a server, topics have up to three replicas, groups start at once, heartbeat intervals and idle fetches last 500 ms, and a
+   * Unlike on a server, groups start at once, heartbeat intervals and idle fetches last 500 ms, and a
    * disconnected member is removed after 1 s. Broker demotion, scrubbing, the checks for full and slow disks, and the retention of deleted
    * topics are off.
    */

@@ -22,7 +22,6 @@ image:
   pullSecrets: []
 
 # The first pods are the voters of the quorum: 1, 3 or 5. This number cannot change after the installation.
-# With 1, topics have one replica by default.
 controllers: 3
 # All pods. Those after the controllers are only brokers. The default is the number of controllers.
 replicas: null
@@ -34,7 +33,7 @@ stopped: false
 clusterId: ''
 
 # fsync or replication. With fsync, acknowledged records survive a power loss on all machines. replication is faster.
-# If empty, a new cluster uses fsync, and an existing one keeps its mode. So to undo replication, set fsync.
+# If empty, fsync applies, unless an earlier `helm upgrade` has chosen replication. So to undo that, set fsync.
 # A cluster-wide log.flush.interval.messages from `odradek config set` or a restored backup overrides this value.
 durability: ''
 

@@ -77,6 +77,11 @@ spec:
                 export KAFKA_ADVERTISED_LISTENERS=${KAFKA_ADVERTISED_LISTENERS%,CONTROLLER:*}
               fi
               if [[ $RACK ]]; then export KAFKA_BROKER_RACK=${KAFKA_BROKER_RACK:-$RACK}; fi
+              if [[ $(odradek --version) == 0.8.* ]]; then
+                export KAFKA_DEFAULT_REPLICATION_FACTOR=${KAFKA_DEFAULT_REPLICATION_FACTOR:-3}
+                export KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=${KAFKA_LOG_FLUSH_INTERVAL_MESSAGES:-1}
+                export KAFKA_MIN_INSYNC_REPLICAS=${KAFKA_MIN_INSYNC_REPLICAS:-2}
+              fi
               exec /etc/kafka/docker/run
           # CONTROLLER must be the last entry of both lists of listeners.
           env:
@@ -104,18 +109,12 @@ spec:
               value: "CONTROLLER"
             - name: KAFKA_CONTROLLER_QUORUM_VOTERS
               value: "0@odradek-0.$(DOMAIN):9093,1@odradek-1.$(DOMAIN):9093,2@odradek-2.$(DOMAIN):9093"
-            - name: KAFKA_DEFAULT_REPLICATION_FACTOR
-              value: "3"
             - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
               value: "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
             - name: KAFKA_LISTENERS
               value: "PLAINTEXT://:9092,CONTROLLER://:9093"
             - name: KAFKA_LOG_DIRS
               value: "/var/lib/kafka/data/log"
-            - name: KAFKA_MIN_INSYNC_REPLICAS
-              value: "2"
-            - name: KAFKA_ODRADEK_DURABILITY_DEFAULT
-              value: "fsync"
             - name: KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS
               value: "900000"
             - name: KAFKA_PROCESS_ROLES

@@ -5,7 +5,7 @@ import { runOn } from '../cluster/commands.ts'
 import { processTerminal } from '../cluster/terminal.ts'
 import { integerParser } from '../option-parsers.ts'
 import { addCertificateOptions, commaList } from './certificate-options.ts'
-import { defaultDurability, durabilities } from './durability.ts'
+import { durabilities } from './durability.ts'
 import type { InitFlags } from './init.ts'
 import type { InstallFlags } from './install.ts'
 import { addSignOnOptions } from './sign-on-options.ts'
@@ -33,7 +33,7 @@ export function addInitCommand(deploy: Command, mainPath: string, settings: Opti
     .addOption(
       new Option(
         '--durability <mode>',
-        `with fsync, acknowledged records survive a power loss on all hosts; replication is faster; the default is ${defaultDurability}`,
+        'with fsync, acknowledged records survive a power loss on all hosts; replication is faster; the default is fsync',
       ).choices(durabilities),
     )
     .addOption(settings)

@@ -112,9 +112,9 @@ test('a refused init leaves nothing, and an existing directory is kept', () => {
   assert.equal(read(out, 'admin/ca.key'), before)
 })
 
-test('replication and repair fit the number of hosts', () => {
+test('replication and durability are left to the defaults, and repair fits the number of hosts', () => {
   const config = (count: number): string => read(initialize({ hosts: ['a', 'b', 'c', 'd', 'e'].slice(0, count) }), 'a/server.properties')
-  assert.match(config(1), /^offsets\.topic\.replication\.factor=1$/m)
+  for (const count of [1, 3, 5]) assert.doesNotMatch(config(count), /replication\.factor|min\.i|flush/)
   assert.doesNotMatch(config(3), /repair/)
   assert.match(config(5), /^odradek\.replica\.repair\.delay\.ms=/m)
 })

@@ -1,34 +1,29 @@
 // The choice of `deploy init --durability`. The chart's `durability` has the same choices.
+import { longMax } from '../../config/config-key.ts'
+import { FLUSH_INTERVAL } from '../../config/durability-choice.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 
 export const durabilities = ['fsync', 'replication'] as const
 export type Durability = (typeof durabilities)[number]
 
-/** Only `deploy init` applies it, by storing a setting. A directory without that setting keeps the broker's default, `replication`. */
-export const defaultDurability: Durability = 'fsync'
+/** Kafka's default, with which no write waits for an fsync. */
+export const replicationInterval = String(longMax)
 
-/** Internal topics inherit it too. */
-const flushKey = 'log.flush.interval.messages'
-
-/** The settings to add to those of `--set`, which override the default but not an explicit choice. @throws StartProblem */
+/** The settings to add to those of `--set`, which must not contradict the choice. @throws StartProblem */
 export function durabilitySettings(choice: Durability | undefined, given: Readonly<Record<string, string>>): Record<string, string> {
-  const value = given[flushKey]
-  if (value === undefined) return (choice ?? defaultDurability) === 'fsync' ? { [flushKey]: '1' } : {}
-  if (choice !== undefined && (choice === 'fsync') !== (Number(value) === 1))
-    throw usageProblem(`--set ${flushKey}=${value} contradicts --durability ${choice}. Remove one of them.`)
-  return {}
+  if (choice === undefined) return {}
+  const value = given[FLUSH_INTERVAL] ?? (choice === 'fsync' ? '1' : replicationInterval)
+  if ((choice === 'fsync') !== (Number(value) === 1))
+    throw usageProblem(`--set ${FLUSH_INTERVAL}=${value} contradicts --durability ${choice}. Remove one of them.`)
+  return { [FLUSH_INTERVAL]: value }
 }
 
-/** The lines with which `deploy init` states the mode of these settings, its cost, and how to get the other one. */
+/** The lines with which `deploy init` states the risk of settings that turn the fsyncs off. */
 export function durabilityNotice(settings: Readonly<Record<string, string>>): readonly string[] {
-  if (Number(settings[flushKey]) !== 1)
-    return [
-      'Durability: replication. A power loss on several hosts at once can lose acknowledged records.',
-      `To prevent that, add --set ${flushKey}=1 to "odradek deploy".`,
-    ]
+  if (Number(settings[FLUSH_INTERVAL] ?? 1) === 1) return []
   return [
-    'Durability: fsync. Records that are acknowledged with acks=all survive a power loss on all hosts.',
-    'Each write waits for the disks, which costs throughput and latency: see "Durable writes" in docs/performance.md.',
-    `To acknowledge from memory, as Kafka does, use "deploy init --durability replication", or add --unset ${flushKey} to "odradek deploy".`,
+    'Durability: replication. A power loss on several hosts at once can lose acknowledged records.',
+    `To prevent that, add --unset ${FLUSH_INTERVAL} to "odradek deploy".`,
+    '',
   ]
 }

@@ -4,6 +4,7 @@ import { existsSync, lstatSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { safeReplicationFactor } from '../../config/default-min-isr.ts'
 import { perDirectory, serverBrokersKey } from '../../config/server-brokers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { mistakeIn } from '../../config/unknown-names.ts'
@@ -16,7 +17,7 @@ import { loadServerConfig } from '../../node/server-properties.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
 import { readUserFile } from '../../node/user-files.ts'
 import type { Terminal } from '../cluster/terminal.ts'
-import type { Archive } from './hosts/host.ts'
+import type { Archive, Release } from './hosts/host.ts'
 import { archiveOf, checkTarget } from './hosts/packed-release.ts'
 import { caFilesOf, createAuthority, readAuthority, shortLifeWarnings } from './authority.ts'
 import type { CaFlags, NameFlags } from './certificate-options.ts'
@@ -38,6 +39,7 @@ import { settingsOf } from './merge-settings.ts'
 import { withNames } from './names.ts'
 import { createPlainUsers, plainClientFiles, plainFileNameOf, plainSettings, type PlainUsers } from './plain-users.ts'
 import { ownArchive } from './program-files.ts'
+import { hasKafkaDefaults, settingsForKafkaDefaults, versionOf } from './release-defaults.ts'
 import type { SignOnFlags } from './sign-on-options.ts'
 import { adminAclCommands, hasSignOnFlags, signOnChanges } from './sign-on.ts'
 
@@ -61,7 +63,6 @@ export interface InitFlags extends NameFlags, CaFlags, SignOnFlags {
 }
 
 const saltBytes = 24
-const replicationFactor = 3
 const repairDelayMs = 900_000
 
 /** Also records the release's digest in cluster.json. @throws StartProblem */
@@ -85,7 +86,7 @@ export function init(
   const password = generatePassword()
   const plainUsers = createPlainUsers(flags.plainUser ?? [])
   const release = pinned && { name: pinned.name, digest: pinned.digest }
-  const cluster = withAuthorities({ ...describeCluster(flags, password, plainUsers), release })
+  const cluster = withAuthorities({ ...describeCluster(flags, password, plainUsers, release), release })
   const archive = pinned?.bytes ?? readArchive(flags, mainPath)
   const warnings = new Set(cluster.tls === null ? [] : shortLifeWarnings(cluster.tls))
   createDirectory(out, (directory) => {
@@ -120,7 +121,12 @@ function diskNotices(config: ServerConfig): readonly string[] {
   ]
 }
 
-export function describeCluster(flags: InitFlags, password: string, plainUsers: PlainUsers = new Map()): ClusterDescription {
+export function describeCluster(
+  flags: InitFlags,
+  password: string,
+  plainUsers: PlainUsers = new Map(),
+  release: Release | null = null,
+): ClusterDescription {
   const entropy = new SystemEntropy()
   const hosts = hostsOf(flags)
   const isSecure = flags.insecure !== true
@@ -142,7 +148,9 @@ export function describeCluster(flags: InitFlags, password: string, plainUsers: 
     ports: portsOf(flags),
     dataDirectory,
     settings: {
-      ...replicationSettings(hosts.length),
+      ...(hasKafkaDefaults(versionOf(release)) && settingsForKafkaDefaults(hosts.length)),
+      // Repair needs a broker that does not have the partition yet.
+      ...(hosts.length > safeReplicationFactor && { 'odradek.replica.repair.delay.ms': String(repairDelayMs) }),
       ...durabilitySettings(flags.durability, settings),
       ...settings,
       ...(flags.brokers && { [serverBrokersKey]: flags.brokers }),
@@ -202,20 +210,6 @@ function portsOf({ port, controllerPort, internalPort, httpPort, schemaRegistry 
   return ports
 }
 
-function replicationSettings(hostCount: number): Readonly<Record<string, string>> {
-  if (hostCount < replicationFactor) {
-    const internalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-    const names = [...internalTopics.map((it) => `${it}.replication.factor`), ...internalTopics.slice(1).map((it) => `${it}.min.isr`)]
-    return Object.fromEntries(names.map((it) => [it, '1']))
-  }
-  return {
-    'default.replication.factor': String(replicationFactor),
-    'min.insync.replicas': String(replicationFactor - 1),
-    // Repair needs a broker that does not have the partition yet.
-    ...(hostCount > replicationFactor ? { 'odradek.replica.repair.delay.ms': String(repairDelayMs) } : {}),
-  }
-}
-
 function credentialsOf(password: string): ClusterDescription['credentials'] {
   return scramMechanisms.map((mechanism) => {
     const salt = randomBytes(saltBytes)
@@ -264,7 +258,6 @@ function nextSteps(
     ),
     '',
     ...durabilityNotice(settings),
-    '',
     hasArchive
       ? 'Install and start the nodes over SSH:'
       : `${out} has no release for the hosts. Get a release archive, then install and start the nodes over SSH:`,

@@ -42,7 +42,7 @@ function properties(file: string): ReadonlyMap<string, string> {
   )
 }
 
-test('three nodes get consecutive ports, replication factor 3 and min.insync.replicas=2', (t) => {
+test('three nodes get consecutive ports, and leave replication and durability to the defaults', (t) => {
   const layout = layOut(options(directory(t)))
   assert.equal(layout.bootstrap, '127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094')
   assert.deepEqual(
@@ -51,9 +51,7 @@ test('three nodes get consecutive ports, replication factor 3 and min.insync.rep
   )
   const third = properties(layout.nodes[2]?.propertiesFile ?? '')
   assert.equal(third.get('node.id'), '3')
-  assert.equal(third.get('default.replication.factor'), '3')
-  assert.equal(third.get('offsets.topic.replication.factor'), '3')
-  assert.equal(third.get('min.insync.replicas'), '2')
+  assert.doesNotMatch([...third.keys()].join(), /replication\.factor|min\.insync|min\.isr|flush/)
   assert.equal(third.get('controller.quorum.voters'), '1@127.0.0.1:10092,2@127.0.0.1:10093,3@127.0.0.1:10094')
   layout.release()
 })
@@ -104,7 +102,6 @@ test('a single node gets replication factor 1, and --set overrides the generated
   assert.equal(only.get('default.replication.factor'), '1')
   assert.equal(only.get('offsets.topic.replication.factor'), '1')
   assert.equal(only.get('transaction.state.log.replication.factor'), '1')
-  assert.equal(only.get('transaction.state.log.min.isr'), '1')
   assert.equal(only.get('share.coordinator.state.topic.num.partitions'), '1')
   assert.equal(only.get('num.partitions'), '7')
   layout.release()

@@ -369,8 +369,6 @@ function properties(
   storeUrl: string | null,
   host: string | undefined,
 ): string {
-  const replicas = Math.min(3, options.nodes)
-  const minIsr = Math.max(1, replicas - 1)
   const isSecure = options.secure === true
   const protocol = isSecure ? securedProtocol : 'PLAINTEXT'
   const given = Object.fromEntries(options.set.map(nameOf).map((name) => [name, valueOf(options.set, name)]))
@@ -383,9 +381,6 @@ function properties(
     'controller.listener.names=CONTROLLER',
     ...(isSecure ? [] : ['listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT']),
     `log.dirs=${escapeProperty(join(place.directory, 'log'))}`,
-    `min.insync.replicas=${minIsr}`,
-    `transaction.state.log.min.isr=${minIsr}`,
-    `share.coordinator.state.topic.min.isr=${minIsr}`,
     ...Object.entries(developmentPreset(options.nodes, given)).map(([name, value]) => `${name}=${value}`),
     ...(hasSchemaRegistry(options) ? [`${registryListenerKey}=127.0.0.1:0`] : []),
     ...(storeUrl === null ? [] : tieringProperties(storeUrl)),

@@ -1,13 +1,7 @@
 // The defaults that Bitnami's image gives a node. It starts from Kafka's sample file, so its users omit settings that other images need.
-import { type Environment, imageRootOf, isBitnamiSetting, singleReplicaProperties, type VariableEntry } from '../environment.ts'
+import { type Environment, imageRootOf, isBitnamiSetting, type VariableEntry } from '../environment.ts'
 
 const ownVariables: ReadonlySet<string> = new Set(['ALLOW_PLAINTEXT_LISTENER', 'KAFKA_ENABLE_KRAFT', 'KAFKA_KRAFT_CLUSTER_ID'])
-/** A quorum with fewer controllers tolerates no failure. */
-const tolerantQuorumSize = 3
-
-export const singleReplicaWarning =
-  "As in Bitnami's image, groups and transactions are stored on one broker. With three or more brokers, set KAFKA_CFG_OFFSETS_TOPIC_REPLICATION_FACTOR=3. " +
-  'That does not change the internal topics that exist already.'
 
 type Settings = Map<string, string>
 
@@ -29,7 +23,6 @@ export function bitnamiDefaults(environment: Environment, given: readonly Variab
   addControllerListener(settings)
   addInterBrokerListener(settings)
   addSoleVoter(settings, environment)
-  addInternalReplicas(settings)
   const added = [...settings].filter(([name]) => !own.has(name))
   return added.map(([name, value]) => ({ name, value, line: 0, variable: "the default of Bitnami's image" }))
 }
@@ -63,20 +56,6 @@ function addSoleVoter(settings: Settings, environment: Environment): void {
   const port = controllerPort(settings, 'listeners')
   if (namesQuorum || !isCombined(settings) || id === undefined || port === undefined) return
   settings.set('controller.quorum.voters', `${id}@localhost:${port}`)
-}
-
-/**
- * Bitnami has one replica in every cluster. Here, the internal topics get the highest replication factor that the file sets, because more
- * replicas than brokers would stop groups and transactions. A file that suggests three nodes keeps Kafka's defaults.
- */
-function addInternalReplicas(settings: Settings): void {
-  const keys = [...Object.keys(singleReplicaProperties), 'default.replication.factor', 'min.insync.replicas']
-  const isFactor = (key: string): boolean => key.endsWith('.replication.factor')
-  const highest = (among: readonly string[]): number => Math.max(1, ...among.map((it) => Number(settings.get(it)) || 1))
-  const factor = highest(keys.filter(isFactor))
-  const minIsr = highest(keys.filter((it) => !isFactor(it)))
-  if (Math.max(controllerCount(settings), factor) >= tolerantQuorumSize || minIsr > 1) return
-  for (const name of Object.keys(singleReplicaProperties)) setDefault(settings, name, String(isFactor(name) ? factor : 1))
 }
 
 function controllerCount(settings: Settings): number {

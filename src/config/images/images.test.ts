@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Environment, propertiesOfEnvironment, singleReplicaProperties } from '../environment.ts'
+import { type Environment, propertiesOfEnvironment } from '../environment.ts'
 import { bitnamiClusterId, bitnamiDefaults, isForBitnami } from './bitnami.ts'
 import { unsupportedImageFeatures } from './unsupported.ts'
 
@@ -28,10 +28,9 @@ test('ALLOW_PLAINTEXT_LISTENER alone gives a combined node, unless KRaft is off'
     'controller.listener.names': 'CONTROLLER',
     listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093',
     'controller.quorum.voters': '7@localhost:9093',
-    ...singleReplicaProperties,
   })
   for (const environment of [zookeeper, { ALLOW_PLAINTEXT_LISTENER: 'no' }, { ALLOW_PLAINTEXT_LISTENER: 'yes', KAFKA_ENABLE_KRAFT: 'no' }])
-    assert.deepEqual(defaultsOf(environment), singleReplicaProperties)
+    assert.deepEqual(defaultsOf(environment), {})
 })
 
 test('a node is its own quorum only if it names no controller', () => {
@@ -50,25 +49,6 @@ test('the listeners still follow advertised ones that include the controller', (
 test('INTERNAL is the inter-broker listener if there is no PLAINTEXT one', () => {
   const nameWith = (listeners: string) => defaultsOf({ ...zookeeper, KAFKA_CFG_LISTENERS: listeners })['inter.broker.listener.name']
   assert.deepEqual([nameWith('INTERNAL://:1,CLIENT://:2'), nameWith('INTERNAL://:1,PLAINTEXT://:2')], ['INTERNAL', undefined])
-})
-
-test('a cluster that is meant to survive a failure keeps three replicas of every internal topic', () => {
-  for (const more of [
-    { KAFKA_CFG_CONTROLLER_QUORUM_VOTERS: '0@a:1,1@b:1,2@c:1' },
-    { KAFKA_CFG_PROCESS_ROLES: 'broker', KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'a:1,b:1,c:1' },
-    { KAFKA_CFG_DEFAULT_REPLICATION_FACTOR: '3' },
-    { KAFKA_CFG_OFFSETS_TOPIC_REPLICATION_FACTOR: '3' },
-    { KAFKA_MIN_INSYNC_REPLICAS: '2' },
-  ])
-    assert.equal(defaultsOf({ ...combined, ...more })['transaction.state.log.min.isr'], undefined, JSON.stringify(more))
-  assert.equal(defaultsOf({ ...combined, KAFKA_CFG_CONTROLLER_QUORUM_VOTERS: '0@a:1,1@b:1' })['transaction.state.log.min.isr'], '1')
-})
-
-test('a file for two brokers gets two replicas of every internal topic', () => {
-  for (const variable of ['KAFKA_CFG_DEFAULT_REPLICATION_FACTOR', 'KAFKA_CFG_OFFSETS_TOPIC_REPLICATION_FACTOR']) {
-    const defaults = defaultsOf({ ...zookeeper, [variable]: '2' })
-    assert.deepEqual([defaults['transaction.state.log.replication.factor'], defaults['transaction.state.log.min.isr']], ['2', '1'])
-  }
 })
 
 test("the client authentication of one SSL listener does not stand for another's", () => {

@@ -1,5 +1,4 @@
 import type { Ports } from '../../base/ports.ts'
-import { singleReplicaProperties } from '../../config/environment.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { freePort } from '../listener-ports.ts'
 import { usageProblem } from '../exit-codes.ts'
@@ -49,9 +48,6 @@ function checkControllerProtocol(given: Properties, { listeners }: ServerConfig)
 function withSingleNodeDefaults(given: Properties, controllerPort: number): Properties {
   const { 'node.id': nodeId = given['broker.id'] ?? '1', listeners = `PLAINTEXT://${loopback}:9092` } = given
   return {
-    ...singleReplicaProperties,
-    // No other replica could restore unflushed records after a power loss.
-    'log.flush.interval.messages': '1',
     ...given,
     'process.roles': 'broker,controller',
     'node.id': nodeId,

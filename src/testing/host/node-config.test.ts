@@ -9,10 +9,10 @@ function configOf(brokers: number, overrides: ConfigOverrides = {}) {
   return nodeConfig(nodes[1] ?? assert.fail('no broker'), nodes, '/data', overrides)
 }
 
-test('replication factors fit the number of brokers, and overrides win', () => {
+test('a small cluster names its replication factors, and overrides win', () => {
   assert.deepEqual(
     [1, 2, 5].map((it) => configOf(it).offsetsTopicReplicationFactor),
-    [1, 2, 3],
+    [1, 2, null],
   )
   const config = configOf(3, { 'default.replication.factor': 1, 'auto.create.topics.enable': false })
   assert.deepEqual([config.defaultReplicationFactor, config.autoCreateTopicsEnable], [1, false])

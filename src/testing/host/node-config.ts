@@ -48,9 +48,7 @@ const reserved: ReadonlyMap<string, string> = new Map([
 const testDefaults: ConfigOverrides = {
   'offsets.topic.num.partitions': 1,
   'transaction.state.log.num.partitions': 1,
-  'transaction.state.log.min.isr': 1,
   'share.coordinator.state.topic.num.partitions': 1,
-  'share.coordinator.state.topic.min.isr': 1,
   'log.cleaner.backoff.ms': 250,
   // A restarted broker waits for as long as the test keeps the controllers down.
   'initial.broker.registration.timeout.ms': intMax,

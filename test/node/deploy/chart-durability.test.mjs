@@ -13,16 +13,16 @@ import { Pods } from './pods.mjs'
 const skip = without('helm') || withoutHistory(releases['0.7.0'])
 const volumePath = '/var/lib/kafka/data'
 
-/** Returns a function that runs a revision's pod, and resolves with whether its broker is durable. */
+/** Returns a function that runs a revision's pod, and resolves with whether its broker is durable. `version` selects an earlier chart. */
 function release(t) {
   let volume = ''
-  return async ({ version = '', durability = '' }) => {
+  return async ({ version = '', image = version, durability = '' }) => {
     const isReleased = version !== ''
     const objects = render({ controllers: 1, durability }, isReleased ? { chart: releasedChart(releases[version]) } : {})
     const [{ container, start, port }] = await new Pods(t, objects).createNodes()
-    if (isReleased) {
+    if (image !== '') {
       rmSync(container.path('/opt/odradek'))
-      symlinkSync(join(releasedMain(releases[version]), '../../..'), container.path('/opt/odradek'))
+      symlinkSync(join(releasedMain(releases[image]), '../../..'), container.path('/opt/odradek'))
     }
     if (existsSync(volume)) cpSync(volume, container.path(volumePath), { recursive: true })
     volume = container.path(volumePath)
@@ -35,16 +35,24 @@ function release(t) {
   }
 }
 
-void test('a new installation is durable, also after a return to 0.8.0, until a value says otherwise', { skip }, async (t) => {
+void test('a new installation is durable, also with the image of 0.8.0, until a value says otherwise', { skip }, async (t) => {
   const isDurable = release(t)
+  assert.equal(await isDurable({}), true)
+  assert.equal(await isDurable({ image: '0.8.0' }), true)
+  assert.equal(await isDurable({ image: '0.8.0', durability: 'replication' }), false)
+  assert.equal(await isDurable({ durability: 'replication' }), false)
+})
+
+void test('an installation of 0.8.0 is durable, also after a rollback, until a value says otherwise', { skip }, async (t) => {
+  const isDurable = release(t)
+  assert.equal(await isDurable({ version: '0.8.0' }), true)
   assert.equal(await isDurable({}), true)
   assert.equal(await isDurable({ version: '0.8.0' }), true)
   assert.equal(await isDurable({ durability: 'replication' }), false)
 })
 
-void test('an installation of 0.7.0 keeps its mode, until a value says otherwise', { skip }, async (t) => {
+void test('an installation of 0.7.0 becomes durable', { skip }, async (t) => {
   const isDurable = release(t)
   assert.equal(await isDurable({ version: '0.7.0' }), false)
-  assert.equal(await isDurable({}), false)
-  assert.equal(await isDurable({ durability: 'fsync' }), true)
+  assert.equal(await isDurable({}), true)
 })

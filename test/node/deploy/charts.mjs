@@ -30,7 +30,7 @@ export const securedValues = {
 }
 
 /** The objects of a release in the namespace `streaming`. `values` override `base`. Throws Helm's error. @returns {any[]} */
-export function render(values, { release = 'odradek', chart = chartDirectory, base = /** @type {object} */ (withoutLogin) } = {}) {
+export function render(values, { release = 'odradek', chart = chartDirectory, base = withoutLogin } = {}) {
   const args = ['template', release, chart, '--namespace=streaming', '--values=-']
   // Helm exits before its garbage matters.
   const env = { ...process.env, GOGC: '800' }

@@ -43,7 +43,7 @@ describe('deployments', { concurrency: true, skip: process.platform !== 'linux' 
   }
 
   test('the StatefulSet starts, scales to a fourth broker, and a replaced pod keeps its data', async (t) => {
-    const [statefulSet] = documentsOf('kubernetes/statefulset.yaml')
+    const [statefulSet] = documentsOf('kubernetes/without-login/statefulset.yaml')
     statefulSet.spec.replicas++
     const pods = await new Pods(t, [statefulSet], quickGroups).createNodes()
     await Promise.all(pods.map((it) => it.start()))

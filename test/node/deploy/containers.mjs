@@ -32,7 +32,9 @@ export class Container {
   constructor(variables = {}) {
     runOrThrow('bash', [join(root, 'deploy/image/install.sh'), this.directory])
     symlinkSync(root, this.path('/opt/odradek'))
-    writeFileSync(this.path('/opt/kafka/bin/odradek'), `#!/bin/sh\nexec node '${join(root, 'dist/app/main.js')}' "$@"\n`, { mode: 0o755 })
+    writeFileSync(this.path('/opt/kafka/bin/odradek'), `#!/bin/sh\nexec node '${this.path('/opt/odradek/dist/app/main.js')}' "$@"\n`, {
+      mode: 0o755,
+    })
     const path = [this.path('/opt/kafka/bin'), dirname(process.execPath), process.env.PATH].join(':')
     const relocated = Object.entries(variables).map(([name, value]) => [name, this.relocate(value)])
     this.env = { PATH: path, ...Object.fromEntries(relocated) }

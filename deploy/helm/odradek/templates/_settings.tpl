@@ -22,7 +22,6 @@ advertised.listeners: {{ join "," $advertised }}
 listener.security.protocol.map: {{ join "," $protocols }}
 # A subdirectory, because the root of a volume may hold lost+found.
 log.dirs: /var/lib/kafka/data/log
-odradek.durability.default: {{ .Values.durability | default "fsync" }}
 {{- if $tls }}
 inter.broker.listener.name: INTERNAL
 ssl.keystore.type: PEM
@@ -54,30 +53,49 @@ odradek.schema.registry.security.listener.name: {{ first (first $listeners) }}
 {{- end -}}
 
 {{/*
-Not empty if the pods' own configuration makes them durable: with durability=fsync, and in later upgrades without a value. The default does
-not depend on this, because `lookup` finds nothing under Argo CD and `helm template`. The controller applies it, to a new cluster only.
+The value `durability`. Without one, a release that has chosen `replication` keeps it. The chart of 0.8.0 stored that choice in a variable.
+`lookup` finds nothing under Argo CD and `helm template`, so there the cluster becomes durable.
 */}}
-{{- define "odradek.setsFsync" -}}
+{{- define "odradek.durability" -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "odradek.name" .) -}}
-{{- $kept := dig "metadata" "annotations" "odradek.io/durability" "" $running -}}
-{{- if eq (.Values.durability | default $kept) "fsync" }}true{{ end -}}
+{{- $chosen := dig "metadata" "annotations" "odradek.io/durability" "" $running -}}
+{{- with $running }}{{ range (first .spec.template.spec.containers).env -}}
+{{- if eq .name "KAFKA_ODRADEK_DURABILITY_DEFAULT" }}{{ $chosen = .value }}{{ end -}}
+{{- end }}{{ end -}}
+{{- $isKept := and (eq $chosen "replication") (not (get (.Values.config | default dict) "log.flush.interval.messages")) -}}
+{{- .Values.durability | default ($isKept | ternary "replication" "") -}}
+{{- end -}}
+
+{{/* An image of 0.8.0 has Kafka's defaults, so the pod sets the safe values. A tag or a digest does not show the release. */}}
+{{- define "odradek.olderImageScript" -}}
+{{- $settings := dict "log.flush.interval.messages" 1 "default.replication.factor" 3 "min.insync.replicas" 2 -}}
+{{- if eq (int .Values.controllers) 1 -}}
+{{- $settings = dict "log.flush.interval.messages" 1 "offsets.topic.replication.factor" 1 -}}
+{{- range list "transaction.state.log" "share.coordinator.state.topic" -}}
+{{- $settings = merge $settings (dict (print . ".replication.factor") 1 (print . ".min.isr") 1) -}}
+{{- end -}}
+{{- end -}}
+if [[ $(odradek --version) == 0.8.* ]]; then
+{{- range $key, $value := $settings }}
+  {{- $variable := include "odradek.variable" $key }}
+  export {{ $variable }}=${ {{- $variable }}:-{{ $value }}}
+{{- end }}
+fi
 {{- end -}}
 
 {{/* The broker settings that `config` can override, as YAML. */}}
 {{- define "odradek.defaultSettings" -}}
-{{- if eq (int .Values.controllers) 1 }}
-offsets.topic.replication.factor: 1
-transaction.state.log.replication.factor: 1
-transaction.state.log.min.isr: 1
-share.coordinator.state.topic.replication.factor: 1
-share.coordinator.state.topic.min.isr: 1
-{{- else }}
-default.replication.factor: 3
-min.insync.replicas: 2
+{{- $replicas := include "odradek.replicas" . | int -}}
+{{- if gt (int .Values.controllers) 1 }}
 odradek.replica.repair.delay.ms: 900000
+{{- else if gt $replicas 1 }}
+# The only voter cannot know that further pods are starting, and would give an early topic one replica.
+{{- range list "default" "offsets.topic" "transaction.state.log" "share.coordinator.state.topic" }}
+{{ . }}.replication.factor: {{ min $replicas 3 }}
 {{- end }}
-{{- if include "odradek.setsFsync" . }}
-log.flush.interval.messages: 1
+{{- end }}
+{{- with include "odradek.durability" . }}
+log.flush.interval.messages: {{ eq . "fsync" | ternary "1" "9223372036854775807" | quote }}
 {{- end }}
 {{- if (.Values.oidc).enabled }}
 listener.name.client.odradek.sasl.oauthbearer.discovery.url: {{ print (toString .Values.oidc.issuer | trimSuffix "/") "/.well-known/openid-configuration" | quote }}

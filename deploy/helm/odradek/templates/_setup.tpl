@@ -26,7 +26,7 @@ resources.yaml: {{ quote . }}
 {{- end -}}
 
 {{- define "odradek.defaultReplicationFactor" -}}
-{{- get (mergeOverwrite (include "odradek.defaultSettings" . | fromYaml) (.Values.config | default dict)) "default.replication.factor" | int | max 1 -}}
+{{- get (.Values.config | default dict) "default.replication.factor" | default (include "odradek.replicas" . | int | min 3) | int | max 1 -}}
 {{- end -}}
 
 {{/* Takes a user's name and an ACL. `odradek acl create` would refuse the same, but only in the Job. */}}

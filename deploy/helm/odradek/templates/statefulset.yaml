@@ -11,7 +11,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   {{- $own := dict "odradek.io/render" (include "odradek.render" .) }}
-  {{- if include "odradek.setsFsync" . }}{{ $_ := set $own "odradek.io/durability" "fsync" }}{{ end }}
+  {{- with include "odradek.durability" . }}{{ $_ := set $own "odradek.io/durability" . }}{{ end }}
   {{- include "odradek.metadata" (list . $own) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-headless
@@ -104,6 +104,7 @@ spec:
               {{- if $plain }}
               {{- include "odradek.plainScript" . | nindent 14 }}
               {{- end }}
+              {{- include "odradek.olderImageScript" . | nindent 14 }}
               exec /etc/kafka/docker/run
           # CONTROLLER must be the last entry of both lists of listeners.
           env:

@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownSupport } from '../../../admin/release-support.ts'
+import { FLUSH_INTERVAL } from '../../../config/durability-choice.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import { readUserFile } from '../../../node/user-files.ts'
 import { CommandError } from '../../cluster/context.ts'
@@ -24,11 +25,13 @@ import {
 } from '../intent.ts'
 import { diffSettings } from '../merge-settings.ts'
 import { ownArchive } from '../program-files.ts'
+import { keepsReplication, replicationKeptWarning, versionOf, withReplication } from '../release-defaults.ts'
 import type { ApplyFlags } from './flags.ts'
 import { type Archive, HostError, type Release, type Session } from '../hosts/host.ts'
 import type { Journal, JournalState } from './journal.ts'
 import { archiveOf, checkTarget, supportOf } from '../hosts/packed-release.ts'
 import { holds, isNewer } from './plan.ts'
+import { checkTargetDefaults, versionFor } from './release-change.ts'
 
 export interface Goal {
   readonly stored: StoredIntent
@@ -82,8 +85,9 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   if (given === null && flags.rollback !== true)
     checkReleaseName(stored.intent.release, [storedArchive, journal?.state.intent?.release, ...sessions.map((it) => it.state.release)])
   const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
-  const changed = withFlags(description, withRelease(before, given), flags)
+  const changed = withChanges(flags, description, before, given, sessions)
   const warnings = [...stored.warnings, ...changed.warnings]
+  if (flags.rollback !== true) checkTargetDefaults(flags, description, changed.intent, [before, journal?.state.intent ?? before], sessions)
   if (given === null && storedArchive !== null && before.release !== null && isNewer(storedArchive, before.release))
     warnings.push(`${path} is ${storedArchive.name}, but cluster.json names ${before.release.name}. To switch, pass it with --archive.`)
   let [after, intent] = [changed.intent, changed.intent]
@@ -110,6 +114,20 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   if (after.release?.digest === archive?.digest) after = withRelease(after, archive)
   const isCheckout = isCheckoutOf(flags, description)
   return { stored, isCheckout, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
+}
+
+/** The flags apply last, so they can end the choice of `replication` that an upgrade keeps. */
+function withChanges(
+  flags: ApplyFlags,
+  description: ClusterDescription,
+  before: Intent,
+  release: Release | null,
+  sessions: readonly Session[],
+): ReturnType<typeof withFlags> {
+  const upgraded = withRelease(before, release)
+  if (!keepsReplication(before, versionFor(before, sessions), versionOf(release))) return withFlags(description, upgraded, flags)
+  const changed = withFlags(description, withReplication(upgraded), flags)
+  return requestedValues(flags).has(FLUSH_INTERVAL) ? changed : { ...changed, warnings: [...changed.warnings, replicationKeptWarning] }
 }
 
 /** `file` decides whether the edits that were made on the hosts count. */

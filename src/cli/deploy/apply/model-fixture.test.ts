@@ -128,11 +128,11 @@ export class World {
   private killAt = Infinity
   private acceptsDowntime = false
 
-  constructor(count = 3, insecure = true) {
+  constructor(count = 3, insecure = true, pinned: Archive | null = null) {
     this.machines = Array.from({ length: count }, () => new Machine())
     const ports = { port: 9092, controllerPort: 9093, internalPort: 9094, httpPort: 9644 }
     const flags = { hosts: this.machines.map((_, at) => `h${at + 1}`), out: this.directory, dataDir: '/data', set: [], insecure, ...ports }
-    init({ stdout: new PassThrough(), stderr: new PassThrough() }, flags, fileURLToPath(import.meta.url))
+    init({ stdout: new PassThrough(), stderr: new PassThrough() }, flags, fileURLToPath(import.meta.url), pinned)
   }
 
   node(id: number): Machine {

@@ -8,11 +8,12 @@ import { archive, World } from './model-fixture.test.ts'
 
 const [old, baseline, next] = [archive('0.7.0'), archive('0.8.0'), archive('0.9.0')]
 const oldArchive = await archiveOf(readFileSync(old), old)
+const baselineArchive = await archiveOf(readFileSync(baseline), baseline)
 const releasesOf = (world: World): string => world.machines.map((it) => it.started?.release?.name.replace('odradek-', '')).join()
 
 /** The nodes of `oldIds` run 0.7.0, and the others 0.8.0. The model fails a test that starts a later release beside 0.7.0. */
 async function cluster(...oldIds: number[]): Promise<World> {
-  const world = new World()
+  const world = new World(3, true, baselineArchive)
   await succeeds(world, { archive: baseline })
   for (const it of oldIds.map((id) => world.node(id))) {
     it.archives.push(oldArchive)

@@ -15,6 +15,7 @@ import type { Host, HostFiles, HostState, Session } from '../hosts/host.ts'
 import type { JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 import { holds, hostEdits, planHost, planInstall } from './plan.ts'
+import { withReleaseDefaults } from './release-change.ts'
 import { requestRestarts } from './restart-requests.ts'
 import type { ClusterView, Step } from './roll.ts'
 
@@ -77,7 +78,8 @@ export async function survey(
       const [intended, missedKeys] = [settingsOf(config), session === undefined ? changedKeys : []]
       return { node, session, config, initialConfig, edits, installed, intended, missedKeys, isSelected: isSelected(node.host) }
     })
-  const dynamicFor = (intent: Intent) => planDynamicSettings(hostsFor(intent), live, journal.written, flags.discardEdits === true)
+  const dynamicFor = (intent: Intent) =>
+    planDynamicSettings(withReleaseDefaults(hostsFor(intent), intent, journal.written), live, journal.written, flags.discardEdits === true)
   const keep = (goal: Goal, edit: (intent: Intent) => Intent): Goal =>
     flags.keepEdits === true ? { ...goal, before: edit(goal.before), after: edit(goal.after), intent: edit(goal.intent) } : goal
 

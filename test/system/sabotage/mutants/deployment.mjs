@@ -22,4 +22,31 @@ export const deploymentMutants = [
     ],
     detectors: [{ test: 'cli/cluster/membership.test.ts' }],
   },
+  {
+    name: 'an upgrade forgets the choice of replication',
+    history: 'Release 0.8.0 stores that choice as a missing setting, which later releases read as fsync',
+    rule: 'OP-3',
+    edits: [{ file: 'cli/deploy/release-defaults.ts', find: 'return isUpgrade && ', replace: 'return false && ' }],
+    detectors: [{ test: 'cli/deploy/apply/release-change.test.ts' }],
+  },
+  {
+    name: 'a durable cluster returns to 0.8.0 without its flush interval',
+    history: 'Release 0.8.0 does not fsync without that setting',
+    rule: 'OP-3',
+    edits: [{ file: 'cli/deploy/release-defaults.ts', find: '(it ?? value) === value', replace: 'it === value' }],
+    detectors: [{ test: 'cli/deploy/apply/release-change.test.ts' }],
+  },
+  {
+    name: "an upgrade overwrites an operator's cluster-wide flush interval",
+    history: 'A file of 0.8.0 without the setting seemed to be the source of that value',
+    rule: 'OP-3',
+    edits: [
+      {
+        file: 'cli/deploy/release-defaults.ts',
+        find: 'new Map([[FLUSH_INTERVAL, replicationInterval], ...settings])',
+        replace: 'settings',
+      },
+    ],
+    detectors: [{ test: 'cli/deploy/apply/release-change.test.ts' }],
+  },
 ]
