@@ -24,6 +24,7 @@ import type { PartitionImage } from '../metadata/partition-image.ts'
 import { batchHeaders } from '../protocol/records/batch-header.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import { writeBootstrap } from '../metadata/quorum/bootstrap.ts'
+import { encodeRecord } from '../metadata/record-frame.ts'
 import { type FormatKind, writeFormattedMarker } from '../metadata/quorum/formatted-marker.ts'
 import { ControllerNode } from '../controller/controller-node.ts'
 import { raftObserver } from '../metadata/quorum/raft-observer.ts'
@@ -130,6 +131,8 @@ export interface ClusterWorldOptions {
   readonly hasThreads?: boolean
   /** Brokers reach each other through a second listener. Default: they share the listener of the clients. */
   readonly hasInternalListener?: boolean
+  /** At least `producerIdMin`. Default: the controller chooses one at random. */
+  readonly firstProducerId?: number
 }
 
 /** A real node would refuse to start with these properties. */
@@ -212,8 +215,15 @@ export class ClusterWorld {
 
   private format(disk: MemoryDisk, config: ServerConfig): void {
     for (const directory of new Set([config.metadataLogDir, ...config.logDirs])) this.formatDirectory(disk, config, directory)
-    writeBootstrap(disk, config.metadataLogDir, bootstrapRecords(METADATA_VERSION_LATEST), this.clock.wall())
+    writeBootstrap(disk, config.metadataLogDir, this.firstRecords(), this.clock.wall())
     for (const directory of new Set([config.metadataLogDir, ...config.logDirs].flatMap(withParents))) disk.syncDirectoryNow(directory)
+  }
+
+  private firstRecords(): readonly Buffer[] {
+    const records = bootstrapRecords(METADATA_VERSION_LATEST)
+    const nextProducerId = this.options.firstProducerId
+    if (nextProducerId === undefined) return records
+    return [...records, encodeRecord({ type: 'producerIds', version: 0, message: { brokerId: -1, brokerEpoch: -1, nextProducerId } })]
   }
 
   private formatDirectory(disk: MemoryDisk, config: ServerConfig, directory: string): void {
@@ -256,7 +266,7 @@ export class ClusterWorld {
     disk.removeTree(directory)
     this.formatDirectory(disk, config, directory)
     if (directory === config.metadataLogDir) {
-      writeBootstrap(disk, directory, bootstrapRecords(METADATA_VERSION_LATEST), this.clock.wall())
+      writeBootstrap(disk, directory, this.firstRecords(), this.clock.wall())
       writeFormattedMarker(disk, directory, 'automatic')
     }
     for (const path of withParents(directory)) disk.syncDirectoryNow(path)

@@ -1,3 +1,4 @@
+import { producerIdMin } from '../../metadata/producer-id-ranges.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../cluster-world.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { MemoryNetwork } from '../memory-network.ts'
@@ -34,7 +35,9 @@ export class Sites {
     const site = { name, clock: this.clock, network: this.network }
     const ensemble = { name: `${name}-zk`, ...options.ensemble }
     this.nextSeed += 1
-    return new ClusterWorld(nodes, this.nextSeed, { ...internalTopics, ...properties }, { ...options, site, ensemble })
+    // Two sites that have run Kafka or release 0.8.0 have issued the same producer ids, which is the harder case.
+    const worldOptions = { firstProducerId: producerIdMin, ...options, site, ensemble }
+    return new ClusterWorld(nodes, this.nextSeed, { ...internalTopics, ...properties }, worldOptions)
   }
 }
 

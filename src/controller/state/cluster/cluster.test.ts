@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterImage } from '../../../metadata/image.ts'
 import { newRecord } from '../../../metadata/new-record.ts'
+import { producerIdMin, producerIdRangeStart } from '../../../metadata/producer-id-ranges.ts'
+import { recoveryGaps } from '../../../metadata/quorum-recovery.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { ControllerApi, ControllerCommand } from '../commands.ts'
 import { TestController } from '../fixture.test.ts'
@@ -14,7 +16,8 @@ test('producer id blocks never overlap, and require a current broker epoch', () 
   const controller = new TestController().up(1, 2)
   const take = (id: number, epoch = controller.epochs.get(id) ?? -1) =>
     controller.call('allocateProducerIds', { brokerId: id, brokerEpoch: epoch })
-  assert.deepEqual([take(1).producerIdStart, take(2).producerIdStart, take(1).producerIdStart], [0, 1000, 2000])
+  const first = take(1).producerIdStart
+  assert.deepEqual([take(2).producerIdStart, take(1).producerIdStart], [first + 1000, first + 2000])
   assert.equal(take(1).producerIdLen, 1000)
   assert.equal(errorName(take(1, 0).errorCode), 'STALE_BROKER_EPOCH')
 })
@@ -201,4 +204,29 @@ test('a controller does not become active in a cluster with the feature levels o
   const before = controller.log.length
   assert.throws(() => controller.lead(), /The cluster has share.version=3, which Odradek does not support/)
   assert.equal(controller.log.length, before)
+})
+
+function firstProducerId(controller: TestController): number {
+  return controller.call('allocateProducerIds', { brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 }).producerIdStart
+}
+
+test('clusters with the same id start their producer ids far apart, in the range of unlinked clusters', () => {
+  const starts = Array.from({ length: 100 }, (_, seed) => firstProducerId(new TestController({ seed }).up(1))).sort((a, b) => a - b)
+  for (const [index, start] of starts.entries()) {
+    assert.ok(Number.isSafeInteger(start) && start >= producerIdMin)
+    assert.equal(producerIdRangeStart(start + 100 * recoveryGaps.producerIds), 0)
+    assert.ok(start - (starts[index - 1] ?? 0) > 100_000)
+  }
+})
+
+test('a cluster that has counted or skipped producer ids from 0 moves to a random id once', () => {
+  const starts = [1, 2].map((seed) => {
+    const controller = new TestController({ seed }).up(1)
+    controller.image.apply(newRecord('producerIds', controller.image.metadataVersion, { brokerId: 1, brokerEpoch: 0, nextProducerId: 1e9 }))
+    const start = firstProducerId(controller)
+    assert.equal(controller.follower.nextProducerId, start + 1000)
+    assert.equal(firstProducerId(controller), start + 1000)
+    return start
+  })
+  assert.equal(new Set(starts).size, 2)
 })

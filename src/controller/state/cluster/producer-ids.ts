@@ -1,5 +1,13 @@
+/**
+ * A log acknowledges a batch as a duplicate, and drops it, if it has the producer id and sequence of a stored one. So no two producers may
+ * share an id, even if one of them has outlived its cluster, whose successor can have the same address and cluster id.
+ *
+ * A wiped cluster leaves no record of its ids. Each cluster therefore starts at a random id, below 2^53 so that a JavaScript number holds
+ * it. If two clusters allocate n ids together, they overlap with a probability of about n / (5 * 10^11).
+ */
+import type { Entropy } from '../../../base/ports.ts'
 import { NO_NODE, NO_OFFSET, type NodeId, type Offset } from '../../../base/units.ts'
-import { producerIdRangeSize, producerIdRangeStart } from '../../../metadata/producer-id-ranges.ts'
+import { producerIdMin, producerIdRangeSize, producerIdRangeStart } from '../../../metadata/producer-id-ranges.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { producerIdBlockSize } from '../settings.ts'
@@ -21,10 +29,20 @@ export function leaveProducerIdRange({ image, entropy }: ControllerState, source
   const start = producerIdRangeStart(Math.max(0, sourceNextId)) + producerIdRangeSize
   if (!Number.isSafeInteger(start + producerIdRangeSize)) return false
   if (image.nextProducerId >= start) return true
-  // The source can later enter the same range through a link of its own. A random place in the lower half makes an overlap unlikely.
-  const fraction = Buffer.from(entropy.uuid(), 'base64url').readUInt32BE(12) / 2 ** 33
-  out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId: start + fraction * producerIdRangeSize })
+  // The source can later enter the same range through a link of its own. A random place makes an overlap unlikely.
+  out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId: start + randomDistance(entropy) })
   return true
+}
+
+/** Less than half of a range, which leaves the other half for allocations and skips. */
+function randomDistance(entropy: Entropy): number {
+  const fraction = Buffer.from(entropy.uuid(), 'base64url').readUInt32BE(12) / 2 ** 33
+  return fraction * producerIdRangeSize
+}
+
+/** A new cluster may have skipped ids before its first allocation, so the test is not for 0. */
+function nextBlockStart({ image, entropy }: ControllerState): number {
+  return image.nextProducerId < producerIdMin ? producerIdMin + randomDistance(entropy) : image.nextProducerId
 }
 
 /** AllocateProducerIds (67) v0 gives a broker a block of producer ids. Blocks are never reused. */
@@ -36,7 +54,7 @@ export function allocateProducerIds(
   const nothing = { producerIdStart: 0, producerIdLen: 0 }
   const broker = state.image.brokers.byId(request.brokerId)
   if (broker === undefined || broker.epoch !== request.brokerEpoch) return { ...nothing, errorCode: ErrorCode.STALE_BROKER_EPOCH }
-  const start = state.image.nextProducerId
+  const start = nextBlockStart(state)
   const next = start + producerIdBlockSize
   if (!Number.isSafeInteger(next)) return { ...nothing, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
   out.add('producerIds', { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId: next })

@@ -9,6 +9,15 @@ const pair = (overrides) => ({
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const mirroringMutants = [
   {
+    name: 'every new cluster starts at the same producer id',
+    history: "After a wipe, a running producer's records were acknowledged as duplicates of a new producer's",
+    rule: 'M-6',
+    edits: [
+      { file: 'controller/state/cluster/producer-ids.ts', find: 'producerIdMin + randomDistance(entropy)', replace: 'producerIdMin' },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/clients/wiped-cluster.test.ts' }],
+  },
+  {
     name: 'a switch keeps the mirrored producer state',
     history: 'Both clusters allocate producer ids from 0, so a local record can look like a duplicate of a mirrored one',
     rule: 'M-6',
