@@ -52,7 +52,7 @@ test('sends, transactions, a consumer and a worker continue on new connections, 
   }
   await until(() => read.length >= sent.length && jobs.length >= sent.length)
   await run(client.close())
-  assert.deepEqual([read, jobs.toSorted(), codes], [sent, sent.toSorted(), ['NO_DEAD_LETTER_TOPIC']])
+  assert.deepEqual([read, jobs.toSorted(), codes], [sent, sent.toSorted(), []])
 })
 
 test('an administrative change without retries is executed once', async () => {

@@ -1,8 +1,10 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs } from './broker-configs.ts'
 import { type ConfigKey, type ConfigType, isSensitive } from './config-key.ts'
+import { deadLetterTopicOf } from './dead-letter-configs.ts'
 import { defaultMinIsr, MIN_ISR } from './default-min-isr.ts'
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
+import { kafkaDeliveryCountLimit } from './share-partition-configs.ts'
 import { clientMetricsConfigs, groupConfigs, isPublic, serverSynonym, topicConfigs } from './topic-configs.ts'
 import { canonical, parseValue } from './values.ts'
 
@@ -119,6 +121,11 @@ function groupSynonym(name: string): string | undefined {
   return brokerConfigs.has(synonym) ? synonym : undefined
 }
 
+/** A default that depends on the group's other keys. */
+function derivedGroupDefault(group: ConfigLayer, name: string): string | null {
+  return name === 'share.delivery.count.limit' && deadLetterTopicOf(group) !== null ? String(kafkaDeliveryCountLimit) : null
+}
+
 export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
   const broker = mergeLayers(layers)
   const isSet = (name: string): boolean => group.has(name) || broker.has(`group.${name}`)
@@ -126,7 +133,7 @@ export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonl
   return keys.map((key) => {
     const server = groupSynonym(key.name)
     const fallback = server === undefined ? (key.default ?? null) : brokerText(broker, server)
-    const text = currentText(key, group.get(key.name) ?? fallback)
+    const text = currentText(key, group.get(key.name) ?? fallback ?? derivedGroupDefault(group, key.name))
     const inherited = server === undefined ? defaultSynonym(key.name, key) : brokerLayerSynonyms(server, layers)
     return described(key.name, key, text, false, withOverride(group, key, text, ConfigSource.GROUP_CONFIG, inherited))
   })

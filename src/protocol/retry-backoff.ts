@@ -1,10 +1,13 @@
-// The wait after a failed attempt, which the leader and the worker calculate alike.
+// The retries of a failed record, which the leader and the worker calculate alike.
 import type { Millis } from '../base/units.ts'
 
 export interface RetryBackoff {
   readonly retryBackoffMs: Millis
   readonly retryBackoffMaxMs: Millis
 }
+
+/** The stored delivery count is an int16. It stops rising here, which leaves values for the further deliveries of any later leader. */
+export const storedDeliveryCountMax = 32_000
 
 /** A retry waits up to this fraction longer, so that records which failed together do not return together. */
 const JITTER = 0.2

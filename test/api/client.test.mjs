@@ -96,7 +96,7 @@ test('a worker runs the typed jobs that were sent before its group, and its hand
     [runs, errors].map((all) => all.toSorted((a, b) => a.localeCompare(b))),
     [
       ['0 1', '1 1', '1 2', 'closing'],
-      ['HANDLER_FAILED', 'JOB_DEAD', 'JOB_REJECTED', 'NO_DEAD_LETTER_TOPIC'],
+      ['HANDLER_FAILED', 'JOB_DEAD', 'JOB_REJECTED'],
     ],
   )
 })

@@ -25,6 +25,10 @@ const differences = {
   'queued.max.request.bytes': '268435456',
   'replica.lag.time.max.ms': '10000',
   'sasl.server.max.receive.size': '65536',
+  'group.share.delivery.count.limit': null,
+  'share.auto.offset.reset': 'earliest',
+  'share.delivery.count.limit': null,
+  'share.isolation.level': 'read_committed',
   'offsets.topic.segment.bytes': '8388608',
   'zookeeper.session.timeout.ms': '6000',
 }

@@ -6,6 +6,7 @@ import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { rateLimitKey } from '../../config/queue-rate-limit.ts'
+import { kafkaDeliveryCountLimit } from '../../config/share-partition-configs.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
@@ -236,7 +237,7 @@ function changesOf(type: 'topic' | 'group', name: string, settings: readonly Set
 }
 
 function attemptsIn(group: FoundSettings): number {
-  return Number(group.get(queueKeys.attempts) ?? attemptsDefault)
+  return Number(group.get(queueKeys.attempts) ?? kafkaDeliveryCountLimit)
 }
 
 /** Fewer than the usual default if the brokers allow no more. */

@@ -5,7 +5,7 @@ import type { StallReason } from '../../protocol/share-status-fields.ts'
 export function stallText(reason: StallReason, producerId: number | null, transactionalId: string | null): string {
   switch (reason) {
     case 'incomplete-records':
-      return 'it has reached the limit of jobs in a back-off, so new jobs wait. If the queue has no timer topic, add one with "odradek queue create NAME", so that failed jobs wait there. Otherwise fix or reject the failing jobs, or lower odradek.share.retry.backoff.max.ms.'
+      return 'it has reached the limit of jobs in a back-off, so new jobs wait. If the queue has no timer topic, add one with "odradek queue create NAME", so that failed jobs wait there. Otherwise fix or reject the failing jobs, or lower odradek.share.retry.backoff.max.ms. Give a plain share group a dead-letter topic.'
     case 'record-locks':
       return 'it has reached share.partition.max.record.locks, so new jobs wait. Look for jobs that do not end and for held dead letters, or raise the limit.'
     case 'state-writes':

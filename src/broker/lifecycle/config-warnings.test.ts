@@ -38,8 +38,8 @@ const candidates = [
   'gzip',
   'LogAppendTime',
   'localhost:3',
-  'earliest',
-  'read_committed',
+  'latest',
+  'read_uncommitted',
   '200',
   '10/1m',
 ]

@@ -44,7 +44,7 @@ export function locateBatches(read: CommittedRead): readonly LocatedBatch[] {
 
 /**
  * Lets the leader archive transaction markers as it does aborted batches. Kafka delivers them, and the client acknowledges them as gaps,
- * so a marker whose consumers crash would become a dead letter.
+ * so a marker whose consumers crash would become a dead letter, or return without end.
  */
 export function withMarkersArchived(batches: readonly LocatedBatch[]): readonly LocatedBatch[] {
   return batches.map((batch) => (isMarker(batch) ? { ...batch, aborted: true } : batch))

@@ -683,7 +683,8 @@ export class HostedSharePartition implements Sleeper {
   private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead, located: readonly LocatedBatch[]): Delivery | null {
     const { core } = this
     if (core === null || read.sizeBytes === 0 || this.fetchOffset(request.suspects) === null || !request.isWanted()) return null
-    const batches = this.withDelays(this.settings.deadLetters ? withMarkersArchived(located) : located)
+    const archivesMarkers = this.settings.deadLetters || this.settings.deliveryCountLimit === Infinity
+    const batches = this.withDelays(archivesMarkers ? withMarkersArchived(located) : located)
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
     const { memberId, batchSize, isWorker, suspects } = request

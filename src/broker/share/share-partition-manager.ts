@@ -2,7 +2,7 @@ import { replyTo } from '../../base/reply-to.ts'
 import { type Millis } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
-import { SHARE_VERSION } from '../../metadata/supported-features.ts'
+import { brokersRunTimers, SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -109,7 +109,8 @@ export class SharePartitionManager {
 
   settingsOf(groupId: string): ShareGroupSettings {
     const { image, config } = this.view
-    return shareSettingsOf(image.configs.of(ResourceType.GROUP, groupId), config.sharePartitions, this.deps.deadLetters.isEnabled(groupId))
+    const group = image.configs.of(ResourceType.GROUP, groupId)
+    return shareSettingsOf(group, config.sharePartitions, this.deps.deadLetters.isEnabled(groupId), !brokersRunTimers(image))
   }
 
   /** The session ends with `connection`. A member that replaces its session keeps its records. */

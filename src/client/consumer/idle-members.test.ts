@@ -128,7 +128,7 @@ test("a worker's session outlasts the idle limit, which closes the connection of
   )
   await run(client.send('in', { value: 'b' }))
   await until(() => jobs.length === 2, 1_000)
-  assert.deepEqual([jobs, problems], [['a', 'b'], ['NO_DEAD_LETTER_TOPIC']])
+  assert.deepEqual([jobs, problems], [['a', 'b'], []])
 })
 
 test('a member that does not fetch from its coordinator keeps its frequent heartbeats', async () => {

@@ -13,7 +13,7 @@ const printIntervalMs: Millis = 10_000
 /** Each of these is the only report about one job, field or option, so none is omitted. */
 const alwaysPrinted: ReadonlySet<string> = new Set(['JOB_DEAD', 'LOCK_LOST', 'UNDECLARED_FIELDS', 'OPTION_IGNORED'])
 /** A worker limits these itself, and each names another queue or group. */
-const queueWarning = /^(QUEUE_|NO_DEAD_LETTER_TOPIC$)/
+const queueWarning = /^QUEUE_/
 /** Their `cause` is the value that the application's code has thrown. */
 const handlerCodes: ReadonlySet<string> = new Set(['HANDLER_FAILED', 'JOB_REJECTED', 'JOB_DEAD'])
 /** Text from a record must not start a line, send a command to the terminal, or reorder the text around it. */

@@ -30,7 +30,7 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, timeout = undefined 
       if (it.type === 'job-settled' && it.confirmed && it.outcome === 'completed') completed.push(`${it.offset}/${it.attempt}`)
     },
     onError: ({ code }: { code: string }) => {
-      if (code !== 'NO_DEAD_LETTER_TOPIC') errors.push(code)
+      errors.push(code)
     },
   }
   const open = (tracker?: CallTracker) => cluster.open({ place: 'app', tracker, ...reporter })

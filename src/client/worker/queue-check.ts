@@ -50,10 +50,7 @@ export class QueueWarnings {
       const text = `Group ${group} reads queue ${name}, whose attempts, dead letters and counts apply only to group ${name}.`
       this.report('QUEUE_GROUP_MISMATCH', `${text} Use client.work('${name}', handler).`)
     }
-    if (hasDeadLetterTopic) return
-    if (needsQueue) return this.onMissing()
-    const text = `Group ${group} has no dead-letter topic, so it drops a job that is rejected or fails its last attempt.`
-    this.report('NO_DEAD_LETTER_TOPIC', `${text} Use a queue from "odradek queue create", or set ${deadLetterKey} on the group.`)
+    if (needsQueue && !hasDeadLetterTopic) this.onMissing()
   }
 
   onMissing(): void {

@@ -41,6 +41,7 @@ for (const isEarlier of [false, true]) {
     test(`a worker with ${right} waits for its queue on ${broker}, and then runs the earlier jobs`, async (t) => {
       if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
       const { world, client, run, codes, configure, until, create, allow } = await start()
+      if (isEarlier) await configure('group', 'jobs', { 'share.auto.offset.reset': 'latest' })
       await allow(right)
       await run(client.send('jobs', { value: 'early' }))
       const values: string[] = []
@@ -78,16 +79,17 @@ for (const isEarlier of [false, true]) {
     assert.deepEqual(runs.toSorted(), ['later 1', 'running 1', 'running 1'])
   })
 
-  test(`another group on a queue warns once on ${broker}, and reports the job that it drops`, async (t) => {
+  test(`another group on a queue warns once on ${broker}, and reports the job that its limit drops`, async (t) => {
     if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
-    const { client, run, errors, codes, until, create } = await start()
+    const { client, run, errors, codes, configure, until, create } = await start()
+    await configure('group', 'other', { 'share.delivery.count.limit': '5' })
     await create()
     await run(client.send('jobs', { value: 'a' }))
     client.work({ group: 'other', topics: ['jobs'] }, () => Promise.reject(new Error('SMTP is down')))
     await until(() => codes().includes('JOB_DEAD'))
     assert.deepEqual(
       codes().filter((it) => it !== 'HANDLER_FAILED'),
-      ['QUEUE_GROUP_MISMATCH', 'NO_DEAD_LETTER_TOPIC', 'JOB_DEAD'],
+      ['QUEUE_GROUP_MISMATCH', 'JOB_DEAD'],
     )
     assert.match(String(errors.at(-1)), /after attempt 5: SMTP is down\. The job is dropped/)
   })

@@ -84,7 +84,7 @@ async function startWithOnlyRead(settings: Settings) {
 }
 
 test('a worker with only READ does not warn if the group starts at the earliest offset', async () => {
-  const { send, work, until } = await startWithOnlyRead({ 'share.auto.offset.reset': 'earliest' })
+  const { send, work, until } = await startWithOnlyRead({})
   await send(['old'])
   const worker = await work({})
   await until(() => worker.settled('completed').length === 1)
@@ -92,7 +92,7 @@ test('a worker with only READ does not warn if the group starts at the earliest 
 })
 
 test('a worker with only READ warns that a new group may skip jobs, and not once the group has started', async () => {
-  const { world, run, send, work, until } = await startWithOnlyRead({})
+  const { world, run, send, work, until } = await startWithOnlyRead({ 'share.auto.offset.reset': 'latest' })
   await send(['old'])
   const first = await work({})
   await world.clock.advance(1_000)

@@ -42,10 +42,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     internal: true,
     does: 'Longest wait before a retry. A value below `odradek.share.retry.backoff.ms` makes every wait that long.',
   }),
-  long('odradek.share.retry.backoff.ms', 0, 'medium', {
+  long('odradek.share.retry.backoff.ms', null, 'medium', {
     valid: atLeast(0),
     internal: true,
-    does: 'Wait before a record is delivered again after its first failed attempt. It doubles with each further attempt.',
+    does: 'Wait before a record is delivered again after its first failed attempt. It doubles with each further attempt. Unless it is set, it is 100 for a group without a delivery limit, and otherwise 0.',
   }),
   int('share.assignment.interval.ms', 1000, 'medium', {
     valid: atLeast(0),
@@ -54,11 +54,15 @@ export const groupResourcesRows: readonly ConfigKey[] = [
   boolean('share.assignor.offload.enable', true, 'medium', { internal: true }),
   string('share.auto.offset.reset', 'latest', 'medium', {
     valid: { kind: 'offsetReset' },
+    ours: 'earliest',
+    because: 'A group would skip the records that arrive before its first fetch, also in a topic that was created again.',
     does: 'The offset at which the group starts to read a partition: `latest`, `earliest` or `by_duration:<PnDTnHnMn.nS>`.',
   }),
   int('share.delivery.count.limit', 5, 'medium', {
     valid: atLeast(2),
-    does: 'Number of deliveries after which a record that was not accepted is archived.',
+    ours: null,
+    because: 'Without a dead-letter topic, the limit drops records, and a short outage of a database uses it up.',
+    does: 'Number of deliveries after which a record that was not accepted becomes a dead letter, or is dropped if the group has no dead-letter topic. Unless the group or the broker sets it, it is 5 with a dead-letter topic, and there is no limit without one.',
   }),
   int('share.heartbeat.interval.ms', 5000, 'medium', {
     valid: atLeast(1),
@@ -66,6 +70,8 @@ export const groupResourcesRows: readonly ConfigKey[] = [
   }),
   string('share.isolation.level', 'read_uncommitted', 'medium', {
     valid: oneOf('read_committed', 'read_uncommitted'),
+    ours: 'read_committed',
+    because: 'A group would process the records of aborted transactions.',
     does: 'With `read_committed`, the group gets no records of open or aborted transactions.',
   }),
   int('share.partition.max.record.locks', 2000, 'medium', {

@@ -15,7 +15,9 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   }),
   int('group.share.delivery.count.limit', 5, 'medium', {
     valid: between(2, 10),
-    does: 'Number of deliveries after which a record that was not accepted is archived.',
+    ours: null,
+    because: 'Without a dead-letter topic, the limit drops records, and a short outage of a database uses it up.',
+    does: 'Default of the group config `share.delivery.count.limit`. If it is set, groups without a dead-letter topic drop failing records.',
   }),
   string('group.share.dlq.manager.class.name', 'org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager', 'medium', {
     internal: true,

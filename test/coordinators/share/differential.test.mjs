@@ -20,6 +20,7 @@ import { queue, Session } from './sequences/steps.mjs'
 const properties = {
   ...groupProperties,
   'group.share.max.size': 3,
+  'group.share.delivery.count.limit': 5,
   'group.share.min.session.timeout.ms': 1000,
   'group.share.min.heartbeat.interval.ms': 200,
   'group.share.min.record.lock.duration.ms': 1000,

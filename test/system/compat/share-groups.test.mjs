@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, afterEach, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster, until } from '../../rig/cluster.mjs'
+import { startCluster, underTest, until } from '../../rig/cluster.mjs'
 import { Java } from '../../rig/java.mjs'
 import { franzBinary, without } from '../../rig/peers.mjs'
 import { coordinatorOf } from '../../rig/raw-groups.mjs'
@@ -16,7 +16,6 @@ const properties = {
   'group.share.min.heartbeat.interval.ms': 100,
   'group.share.heartbeat.interval.ms': 100,
   'group.share.assignment.interval.ms': 0,
-  'group.share.delivery.count.limit': 3,
   'offsets.topic.num.partitions': 3,
   'share.coordinator.state.topic.num.partitions': 3,
 }
@@ -56,9 +55,12 @@ describe('share groups', { skip: without('java') }, () => {
     return out
   }
 
-  /** Creates a topic of one partition, and configures the group of the same name to read it from the beginning. */
+  /** Creates a topic of one partition, and configures the group of the same name to read it from the beginning, with three deliveries. */
   async function createQueue(name, values, props = {}) {
-    const configs = [{ name: 'share.auto.offset.reset', value: 'earliest', configOperation: 0 }]
+    const configs = [
+      { name: 'share.auto.offset.reset', value: 'earliest', configOperation: 0 },
+      { name: 'share.delivery.count.limit', value: '3', configOperation: 0 },
+    ]
     const { responses } = await cluster.ask('incrementalAlterConfigs', 1, {
       resources: [{ resourceType: 32, resourceName: name, configs }],
     })
@@ -108,6 +110,21 @@ describe('share groups', { skip: without('java') }, () => {
     assert.deepEqual(summary(deliveries), [...expected, '5: 1 ACCEPT', '5: 1 RENEW'])
     assert.ok(deliveries.every(({ confirmed }) => confirmed))
   })
+
+  test(
+    'with no setting, KafkaShareConsumer gets earlier records, and a released one until it accepts it',
+    { skip: underTest === 'kafka' },
+    async () => {
+      await call('createTopic', { topic: 'defaults', partitions: 1 })
+      await cluster.waitInSync('defaults')
+      await send('defaults', [`${'RELEASE,'.repeat(6)}ACCEPT`, 'REJECT', 'ACCEPT'])
+      await startWorker('defaults')
+      await until('the seventh delivery', () => deliveries.some(({ count }) => count === 7), patience)
+      await finish('defaults')
+      const releases = [1, 2, 3, 4, 5, 6].map((count) => `0: ${count} RELEASE`)
+      assert.deepEqual(summary(deliveries), [...releases, '0: 7 ACCEPT', '1: 1 REJECT', '2: 1 ACCEPT'])
+    },
+  )
 
   test('KafkaShareConsumers share one compressed batch in record-limit mode, and each record is delivered once', async () => {
     await createQueue('shared', [])

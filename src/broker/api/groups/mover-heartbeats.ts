@@ -6,7 +6,7 @@ import type { Handler } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { moverGroupSuffix, timerTopicOf, moverGroupOf } from '../../../protocol/queues/job-timers.ts'
 import { brokerTimeField } from '../../../protocol/queues/queue-fields.ts'
-import { isPaused, readsCommitted } from '../../share/share-settings.ts'
+import { isPaused, setsReadCommitted } from '../../share/share-settings.ts'
 import { queueOfMoverGroup } from '../../metadata/queues.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { clientIdOf, isMoverClientId } from '../../../protocol/senders.ts'
@@ -46,7 +46,7 @@ export function reasonToWait({ configs }: ClusterImage, queue: string): string |
   if (isPaused(configs.of(ResourceType.GROUP, moverGroupOf(queue))))
     return `${prefix} for a purge. If the purge was interrupted, run "odradek queue resume".`
   // Workers would otherwise run the jobs of aborted moves.
-  return readsCommitted(configs.of(ResourceType.GROUP, queue))
+  return setsReadCommitted(configs.of(ResourceType.GROUP, queue))
     ? null
     : `${prefix} until its group has share.isolation.level=read_committed.`
 }

@@ -10,6 +10,9 @@ import type { Tagged } from '../../../protocol/schema.ts'
 import type { ShareRequestDeps } from './share-request.ts'
 import { deadLetterTopicOfQueue } from '../../metadata/queues.ts'
 
+/** The largest value of the int16 field. No delivery count reaches it (`storedDeliveryCountMax`). */
+const unlimitedAttempts = 2 ** 15 - 1
+
 /** The member wants records only from a queue, and its group is none. */
 export function lacksQueue({ shares }: ShareRequestDeps, { groupId }: ShareSession, request: Tagged): boolean {
   return queueQueryField.read(request)?.needsQueue === true && !shares.settingsOf(groupId).deadLetters
@@ -29,7 +32,8 @@ export function withQueueStatus<Response extends object>(
     .filter((name) => name !== groupId && deadLetterTopicOf(image.configs.of(ResourceType.GROUP, name)) !== null)
     .filter((name) => accessOf(context).authorize(apis.shareFetch.rules.topic, name))
   const { deadLetters, deliveryCountLimit } = shares.settingsOf(groupId)
-  const status = queueStatusField.write({ hasDeadLetterTopic: deadLetters, attempts: deliveryCountLimit, otherQueues }, response)
+  const attempts = Math.min(deliveryCountLimit, unlimitedAttempts)
+  const status = queueStatusField.write({ hasDeadLetterTopic: deadLetters, attempts, otherQueues }, response)
   const leaderDecides = deadLetterTopicOfQueue(image, groupId) !== null && brokersRunTimers(image)
   if (!leaderDecides || waitQueryField.read(request) === null) return { ...response, ...status }
   const takesNotBefore = shares.timers.hasTopic(groupId) || shares.timers.deps.topicCreator.mayHaveTimers(groupId)

@@ -50,6 +50,7 @@ class Queue {
       'share.coordinator.state.topic.num.partitions': '1',
       'share.coordinator.state.topic.replication.factor': String(nodes),
       'share.coordinator.state.topic.min.isr': '1',
+      'group.share.delivery.count.limit': '5',
       'group.share.min.record.lock.duration.ms': '1000',
       ...setup.broker,
     }

@@ -56,6 +56,7 @@ class Queue {
       'share.coordinator.state.topic.num.partitions': '1',
       'share.coordinator.state.topic.replication.factor': String(nodes),
       'share.coordinator.state.topic.min.isr': '1',
+      'group.share.delivery.count.limit': '5',
       'transaction.partition.verification.enable': 'false',
       ...setup.broker,
     }

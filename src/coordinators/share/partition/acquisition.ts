@@ -1,5 +1,6 @@
 /** Chooses the records of one fetch and locks them. The sizes follow Kafka's SharePartition.acquire. */
 import { assert } from '../../../base/assert.ts'
+import { kafkaDeliveryCountLimit } from '../../../config/share-partition-configs.ts'
 import { attemptsOf, NO_BATCH, sizeOf, type InFlightRange, type InFlightRecords } from './in-flight-records.ts'
 import { isSuspect } from './lost-workers.ts'
 import { RecordState, type AcquiredRecords, type AcquireRequest, type OffsetRange, type SuspectMode } from './types.ts'
@@ -79,10 +80,11 @@ export class Acquisition {
   /**
    * Acquires the available offsets of one earlier acquisition. A record that keeps failing must not use up the deliveries of its neighbours:
    * after half of the delivery limit each redelivery is half as large and shares a fetch with nothing else, and the last one is a single record.
+   * Without a limit, Kafka's default sets the sizes, so that the neighbours do not fail with that record for ever.
    * The client's worker needs none of that, because such a record becomes a suspect.
    */
   private acquireAgain(firstOffset: number, lastOffset: number): number {
-    const { deliveryCountLimit } = this.limits
+    const deliveryCountLimit = this.limits.deliveryCountLimit === Infinity ? kafkaDeliveryCountLimit : this.limits.deliveryCountLimit
     const throttleAt = Math.max(MIN_THROTTLED_DELIVERY_COUNT, Math.ceil(deliveryCountLimit / 2))
     const candidates = this.records.overlapping(firstOffset, lastOffset).filter((range) => this.isAcquirable(range))
     const shrinks = this.request.isWorker !== true

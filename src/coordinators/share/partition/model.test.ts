@@ -65,6 +65,7 @@ class Model {
   /** Since the last load: the delivery count of each offset's next delivery, and the earliest time for it. */
   private readonly retries = new Map<number, { count: number; notBefore: number }>()
   private readonly accepted = new Set<number>()
+  private readonly rejected = new Set<number>()
   private readonly confirmed = new Set<number>()
   private readonly confirmedRejections = new Set<number>()
   private readonly deadLettered = new Set<number>()
@@ -73,12 +74,13 @@ class Model {
   private copying: JobCopy[] = []
   private readonly copied = new Set<number>()
 
-  constructor(seed: number) {
+  constructor(seed: number, hasLimit: boolean) {
     const prng = (this.prng = new Prng(seed))
     const limits = { deliveryCountLimit: prng.pick([2, 3, 5]), maxRecordLocks: prng.pick([10, 40, 2_000]) }
     const waits = { retryBackoffMs: prng.pick([0, 100, 700]), retryBackoffMaxMs: 1_500, deliveryDelayMs: prng.pick([0, 0, 2_000]) }
     this.settings = { ...limits, ...waits, recordLockDurationMs: lockMs, renewEnabled: true, deadLetters: true }
-    const isQueue = seed % 2 === 0
+    if (!hasLimit) this.settings = { ...this.settings, deliveryCountLimit: Infinity, deadLetters: false }
+    const isQueue = hasLimit && seed % 2 === 0
     if (isQueue && prng.chance(0.5))
       this.settings = { ...this.settings, copiesBackoffs: true, retryBackoffMs: prng.pick([100, 40_000]), retryBackoffMaxMs: 100_000 }
     // A gap takes the later records past the offsets whose state is stored exactly.
@@ -125,8 +127,10 @@ class Model {
       this.completeWrite(false)
     }
     for (const offset of this.log.filter((it) => !it.aborted).flatMap(offsetsOf)) {
-      assert.ok(offset < this.logStart || [this.accepted, this.deadLettered, this.copied].some((it) => it.has(offset)), `${offset} is lost`)
+      const outcomes = [this.accepted, this.copied, this.settings.deadLetters ? this.deadLettered : this.rejected]
+      assert.ok(offset < this.logStart || outcomes.some((it) => it.has(offset)), `${offset} is lost`)
     }
+    if (!this.settings.deadLetters) return
     for (const offset of this.confirmedRejections) assert.ok(this.deadLettered.has(offset), `${offset} has no dead letter`)
   }
 
@@ -232,6 +236,7 @@ class Model {
       if (type === RENEW) locks.set(offset, { member, until: this.now + lockMs, count })
       else locks.delete(offset)
       if (type === ACCEPT) this.accepted.add(offset)
+      if (type === REJECT) this.rejected.add(offset)
       if (result.kind === 'pending' && (type === ACCEPT || type === REJECT)) this.waiting.push({ writeId: result.writeId, offset })
     }
   }
@@ -296,9 +301,11 @@ class Model {
   }
 
   private expectRetry(offset: number, count: number, cause: ReleaseCause, time: number): void {
-    const { retryBackoffMs, retryBackoffMaxMs } = this.settings
-    const waitMs =
-      cause === 'failed' ? Math.min(retryBackoffMaxMs / 1.2, retryBackoffMs * 2 ** (count + (this.usedAttempts.get(offset) ?? 0) - 1)) : 0
+    const { retryBackoffMs, retryBackoffMaxMs, deliveryCountLimit } = this.settings
+    const backsOff = cause === 'failed' || (cause === 'closed' && deliveryCountLimit === Infinity)
+    const waitMs = backsOff
+      ? Math.min(retryBackoffMaxMs / 1.2, retryBackoffMs * 2 ** (count + (this.usedAttempts.get(offset) ?? 0) - 1))
+      : 0
     this.retries.set(offset, { count: cause === 'unstarted' ? count : count + 1, notBefore: time + waitMs })
   }
 
@@ -322,9 +329,9 @@ class Model {
 }
 
 test('no record is lost, held twice, delivered early or delivered after its confirmation', () => {
-  for (let seed = 1; seed <= 300; seed++) {
+  for (let seed = 1; seed <= 400; seed++) {
     try {
-      new Model(seed).run()
+      new Model(seed, seed <= 300).run()
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error })
     }

@@ -4,7 +4,7 @@
  *   AVAILABLE → ACQUIRED      a fetch; the delivery count rises
  *   AVAILABLE → ARCHIVED      retention or compaction removed the record, or its transaction aborted
  *   ACQUIRED  → ACKNOWLEDGED  accept
- *   ACQUIRED  → AVAILABLE     release, lock expiry or session close, below the delivery limit
+ *   ACQUIRED  → AVAILABLE     release, lock expiry or session close, below the delivery limit if there is one
  *   ACQUIRED  → AVAILABLE     the member returns a record that it has not started on; the delivery count falls back
  *   ACQUIRED  → AVAILABLE     a worker is lost, and another job may be the cause (`lost-workers.ts`); the delivery count falls back
  *   AVAILABLE → ACQUIRED      a worker claims a delivery that it has from an earlier session or leader, even during a restarted back-off
@@ -26,6 +26,7 @@
  *    redelivery, no dead letter, no move of the start offset.
  * 3. A transition is never rolled back. A failed write may still commit, so the next write repeats its content. The coordinator keeps the highest
  *    (delivery count, state) of an offset, and each transition raises that pair, so a late or repeated write changes nothing.
+ *    Only a release at `storedDeliveryCountMax` repeats the stored pair.
  * 4. The start offset passes only ACKNOWLEDGED and ARCHIVED records. It waits for a lock or a dead letter even below the log start offset.
  * 5. One write is in flight at a time. It carries all transitions since the last committed write.
  * 6. An incomplete offset below the end offset is either in `records` or in `waiting`. A stored complete one is in neither, so memory and
@@ -36,14 +37,15 @@
  * 9. A record is neither acquired nor claimed while it is being copied, and uses no record lock. Its copy is due no earlier than it was.
  * 10. The stored delivery count belongs to the record. The limit and the back-off add the attempts of earlier copies, but every record is
  *    delivered at least once.
- * 11. Where back-offs can be copied, due retries and new records alternate, so neither starves the other.
+ * 11. Where back-offs can be copied or deliveries have no limit, due retries and new records alternate, so neither starves the other.
+ * 12. Without a delivery limit, a record in the log is complete only after a member has accepted or rejected it, or reported it as a gap.
  *
  * After each input the caller runs `takeWrite`, `takeFailures`, `takeDeadLetters` and `takeCopies`, and sets a timer for `deadline`.
  */
 import { assert, unreachable } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { noOutcomes, type OutcomeCounts } from '../../../protocol/queues/outcome-fields.ts'
-import { backoffOf } from '../../../protocol/retry-backoff.ts'
+import { backoffOf, storedDeliveryCountMax } from '../../../protocol/retry-backoff.ts'
 import { classifyAcknowledgement, endOfRun, isAcknowledgeType, refusalOf } from './acknowledgement.ts'
 import { Acquisition } from './acquisition.ts'
 import { assertWithinLimits, type FetchFacts, fetchLimitOf } from './fetch-limit.ts'
@@ -637,8 +639,12 @@ export class SharePartition {
     return acquired
   }
 
-  /** New records may precede due retries only while their own failures can leave for the timer topic, and capacity remains for them. */
+  /**
+   * Retries without a limit may never end, so new records cannot wait for that. Otherwise new records may precede due retries only while
+   * their own failures can leave for the timer topic, and capacity remains for them.
+   */
   private mayAlternate(freeCapacity: number): boolean {
+    if (this.isUnlimited) return true
     const copiesBackoffs = this.settings.copiesBackoffs === true && this.settings.retryBackoffMs > 0
     return copiesBackoffs && freeCapacity > CROWDED_RECORDS / 2
   }
@@ -750,19 +756,21 @@ export class SharePartition {
   }
 
   private release(range: InFlightRange, cause: ReleaseCause, now: number, error = FAILURES.released, retry?: Retry): void {
-    range.waitingSince = cause === 'failed' ? now : NOT_WAITING
+    const backsOff = cause === 'failed' || (cause === 'closed' && this.isUnlimited)
+    range.waitingSince = backsOff ? now : NOT_WAITING
     if (cause === 'unstarted' && range.lastOffset >= this.logStartOffset) {
       // This is the state before the acquisition, which is the stored one.
       range.state = RecordState.AVAILABLE
       range.deliveryCount--
       return
     }
-    range.retry = cause === 'failed' ? (retry ?? { cause, since: now, error }) : null
+    range.retry = backsOff ? (retry ?? { cause: 'failed', since: now, error }) : null
     const isLast = cause !== 'unstarted' && attemptsOf(range) >= this.settings.deliveryCountLimit
     if (cause === 'failed') this.countFailure(range, error)
     // Every deployment closes sessions, so that is a failure only if it ends the job.
     else if (isLast) this.countFailure(range, FAILURES.closed)
     if (isLast) return this.giveUp(range, 'delivery-limit')
+    range.deliveryCount = Math.min(range.deliveryCount, storedDeliveryCountMax)
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
     this.noteIfLost(range)
     if (range.waitingSince !== NOT_WAITING) this.splitForJitter(range)
@@ -794,14 +802,23 @@ export class SharePartition {
   }
 
   private freeLocks(): number {
-    const { maxRecordLocks, retryBackoffMs, deliveryDelayMs } = this.settings
     // Waiting suspects use no lock, so that they do not stop the other jobs.
-    // A leader that runs Kafka stops at a state that ends in more complete records than the limit, so other groups count as Kafka does.
-    const used =
-      retryBackoffMs > 0 || deliveryDelayMs > 0 || this.waiting.size > this.waiting.suspects
-        ? this.inFlightCount - this.availableSuspects - (this.prefersNew ? this.dueRetryCount() : 0)
-        : Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
-    return Math.min(maxRecordLocks - used, this.freeCapacity())
+    const used = this.countsCompleteRecords()
+      ? Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
+      : this.inFlightCount - this.availableSuspects - (this.prefersNew ? this.dueRetryCount() : 0)
+    return Math.min(this.settings.maxRecordLocks - used, this.freeCapacity())
+  }
+
+  /** A leader that runs Kafka stops at a state that ends in more complete records than the limit, so most groups count as Kafka does. */
+  private countsCompleteRecords(): boolean {
+    const { countsLocksAsKafka, retryBackoffMs, deliveryDelayMs } = this.settings
+    if (deliveryDelayMs > 0) return false
+    if (countsLocksAsKafka === true) return true
+    return !this.isUnlimited && retryBackoffMs <= 0 && this.waiting.size <= this.waiting.suspects
+  }
+
+  private get isUnlimited(): boolean {
+    return this.settings.deliveryCountLimit === Infinity
   }
 
   /**

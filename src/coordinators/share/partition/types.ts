@@ -20,8 +20,11 @@ export interface AcquiredRecords extends OffsetRange {
 /** The settings of the group and the topic. A change applies to later transitions, and to the records that wait. */
 export interface SharePartitionSettings {
   readonly recordLockDurationMs: number
+  /** Infinity if a failing record is retried until a member accepts or rejects it. */
   readonly deliveryCountLimit: number
   readonly maxRecordLocks: number
+  /** Complete records behind an incomplete one use record locks, because a broker that runs Kafka may become the leader. */
+  readonly countsLocksAsKafka?: boolean
   readonly renewEnabled: boolean
   /** Whether the group has a dead-letter topic. */
   readonly deadLetters: boolean
@@ -119,6 +122,7 @@ export interface AcknowledgementBatch extends OffsetRange {
  * Why a member no longer holds a record that it has not completed.
  * - `failed`: a release, an expired lock or a lost connection. It uses a delivery, and a back-off follows.
  * - `closed`: the member closed its session. It uses a delivery, or a record that makes consumers exit would return for ever (KAFKA-19972).
+ *   Without a delivery limit a back-off follows, or that record would precede all others after each restart of its consumer.
  * - `unstarted`: the member states that it has not started on the record. The delivery does not count.
  */
 export type ReleaseCause = 'failed' | 'closed' | 'unstarted'

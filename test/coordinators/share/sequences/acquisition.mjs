@@ -60,6 +60,7 @@ export const acquisition = [
   ]),
   sequence('a new group starts at the latest offset', (a) => [
     ...createTopic(),
+    ...configure({ 'share.auto.offset.reset': 'latest' }),
     produce(3),
     ...member(topic),
     a.open({ maxWaitMs: 1000 }),
@@ -120,7 +121,11 @@ export const acquisition = [
     ...endTransaction(true, 7),
     a.fetch(),
   ]),
-  sequence('read_uncommitted delivers the records of an open transaction', (a) => [...queue([1]), ...beginTransaction(2), a.open()]),
+  sequence('read_uncommitted delivers the records of an open transaction', (a) => [
+    ...queue([1], { 'share.isolation.level': 'read_uncommitted' }),
+    ...beginTransaction(2),
+    a.open(),
+  ]),
   sequence('the log start offset passes available records', (a) => [
     ...queue([3, 3, 3]),
     a.open({ maxRecords: 1 }),

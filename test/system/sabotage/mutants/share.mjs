@@ -6,6 +6,12 @@ const coordinator = 'coordinators/share/state/share-state-machine'
 /** One edit of a module, which the module's own unit tests must detect. */
 const edit = (module, find, replace) => ({ edits: [{ file: `${module}.ts`, find, replace }], detectors: [{ test: `${module}.test.ts` }] })
 
+/** One edit, which the consumers of a group without a delivery limit must detect. */
+const unlimited = (module, find, replace) => ({
+  ...edit(module, find, replace),
+  detectors: [{ test: 'coordinators/share/partition/unlimited-retries.test.ts' }],
+})
+
 const queue = {
   consumers: 0,
   workers: 2,
@@ -31,6 +37,36 @@ const simulated = (module, find, replace, overrides = {}, seeds = 20) => ({
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const shareMutants = [
+  {
+    name: 'a default group has a delivery limit',
+    history: 'As in Kafka: an outage of a database drops every record that is delivered during it',
+    rule: 'Q-1',
+    ...edit('broker/share/share-settings', '(deadLetters ? kafkaDeliveryCountLimit : null)', 'kafkaDeliveryCountLimit'),
+  },
+  {
+    name: 'a default group stores any delivery count',
+    history: 'The count overflows its int16, and the state can no longer be written',
+    rule: 'Q-6',
+    ...unlimited(partition, 'Math.min(range.deliveryCount, storedDeliveryCountMax)', 'range.deliveryCount'),
+  },
+  {
+    name: 'a default group delivers all due retries first',
+    history: 'Records that keep failing starve the new ones',
+    rule: 'Q-6',
+    ...unlimited(partition, 'if (this.isUnlimited) return true', ''),
+  },
+  {
+    name: 'a default group has no back-off after a closed session',
+    history: 'A record that makes its consumer exit is the first one after every restart',
+    rule: 'Q-6',
+    ...unlimited(partition, "cause === 'closed' && this.isUnlimited", 'false'),
+  },
+  {
+    name: 'a default group never shrinks a redelivery',
+    history: 'A whole batch fails with one of its records for ever',
+    rule: 'Q-6',
+    ...unlimited('coordinators/share/partition/acquisition', '=== Infinity ? kafkaDeliveryCountLimit', '=== Infinity ? Infinity'),
+  },
   {
     name: 'a release archives the record',
     history: 'A record that fails once is lost without a dead letter',
