@@ -115,8 +115,6 @@ export const logEvents = {
     'deputy-failed':
       'The backup heartbeat thread is not running, so a disk stall can get the broker fenced. Check the limits on threads and memory.',
     'shutdown-unanswered': 'The controlled shutdown timed out, and the broker stops without it.',
-    'shutdown-unreplicated':
-      'The broker stops although other replicas lack records that it acknowledged with `acks=1`. Start it before them.',
     'shutdown-alone': 'No controller is reachable, so the broker stops without transferring leadership.',
   },
   Replication: {

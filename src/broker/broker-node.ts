@@ -99,17 +99,15 @@ export class BrokerNode {
     return this.stopping
   }
 
-  /** `steps` grows while the followers catch up, and while the controller moves this broker's partitions. */
+  /** `steps` grows while the controller moves this broker's partitions. */
   get shutdownProgress(): { readonly steps: number; readonly isClosingLogs: boolean } {
-    const { metadata, replicas } = this.parts
-    return { steps: replicas.transfer.shutdownSteps + metadata.lifecycle.shutdownSteps, isClosingLogs: this.isClosingLogs }
+    return { steps: this.parts.metadata.lifecycle.shutdownSteps, isClosingLogs: this.isClosingLogs }
   }
 
   private async shutDown(): Promise<void> {
     const { parts } = this
     await parts.movers.stop()
     await parts.shares.finishCopies()
-    await parts.replicas.transfer.prepareShutdown()
     await parts.metadata.beginShutdown()
     parts.mirrors.stop()
     parts.redirect.stop()

@@ -7,9 +7,12 @@ import { array, bool, type Tagged } from '../protocol/schema.ts'
  * loss, and nobody leads on their word alone. They are empty unless the topic is durable.
  */
 export interface LastIsr {
-  /** The replicas that have every committed record, unless their disk has lost fsynced data. */
+  /** The replicas that have every committed or acknowledged record, unless their disk has lost fsynced data. */
   readonly complete: readonly NodeId[]
-  /** Like `complete`, without proof: they left an ISR whose leader sent no further heartbeat. */
+  /**
+   * Like `complete`, without proof: they left an ISR whose leader sent no further heartbeat. Or the leader has revoked their eligibility,
+   * so they may lack records with acks=1.
+   */
   readonly presumed: readonly NodeId[]
   /** The last ISR member may have lost data. Set only in a metadata version without a last known ELR. */
   readonly isInDoubt: boolean

@@ -159,6 +159,11 @@ export function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, re
   return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
 }
 
+/** Whether a clean election, or a comparison of logs that reports no loss, may rely on a replica that the leader does not wait for. */
+export function hasEligibleOutsideIsr({ isr, eligibleLeaderReplicas, lastIsr }: PartitionImage): boolean {
+  return eligibleLeaderReplicas.length > 0 || lastIsr.complete.some((id) => !isr.includes(id))
+}
+
 /**
  * Whether the partition has no leader, and no replica that is known to be complete. Without ELR the ISR cannot be empty, so a member that
  * may have lost data stays in it and is also listed in the last known ELR.

@@ -194,7 +194,12 @@ export const privateFields = {
   TransferReadiness: {
     messages: ['BrokerHeartbeatRequest'],
     sender: 'broker',
-    meaning: 'Whether the leaderships of the broker can move without losing records that were acknowledged with `acks=1`.',
+    meaning: 'Only from release 0.8.0: whether the broker can be drained without losing records that were acknowledged with `acks=1`.',
+  },
+  RevokeEligibility: {
+    messages: ['AlterPartitionRequest', 'AlterPartitionResponse'],
+    sender: 'broker',
+    meaning: 'No replica outside the ISR may count as complete, because it will lack records with `acks=1`. The response confirms it.',
   },
   OnlyLoadedMembers: {
     messages: ['DescribeGroupsRequest'],

@@ -110,4 +110,5 @@ export const privateTags = {
   Restarts: 23_810,
   TransferReadiness: 23_830,
   CopiedAcls: 23_901,
+  RevokeEligibility: 23_910,
 } as const

@@ -29,6 +29,11 @@ interface Producer {
   readonly sequences: Map<string, number>
 }
 
+interface ProduceOptions extends RequestOptions {
+  /** The default is -1, for acks=all. */
+  readonly acks?: 1 | -1
+}
+
 type Attempt = Required<RetryOptions>
 
 /** Versions 13 and later of Produce and Fetch identify topics only by id. */
@@ -73,8 +78,8 @@ export class BatchClient {
     })
   }
 
-  /** Sends an idempotent batch with acks=all, after the partition's earlier batches. Resolves with its base offset. */
-  produce(at: TopicPartition, records: readonly NewRecord[], options: RequestOptions): Promise<Offset> {
+  /** Sends an idempotent batch, after the partition's earlier batches. Resolves with its base offset. */
+  produce(at: TopicPartition, records: readonly NewRecord[], options: ProduceOptions): Promise<Offset> {
     const key = partitionName(at.topic, at.partition)
     const send = (): Promise<Offset> =>
       this.produceNow(at, records, options).catch((error: unknown) => {
@@ -117,7 +122,7 @@ export class BatchClient {
     this.client.close()
   }
 
-  private async produceNow(at: TopicPartition, records: readonly NewRecord[], options: RequestOptions): Promise<Offset> {
+  private async produceNow(at: TopicPartition, records: readonly NewRecord[], options: ProduceOptions): Promise<Offset> {
     this.producer ??= this.retrying(options, async (attempt) => {
       const response = await this.client.toAny(apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, attempt)
       check(response.errorCode, 'get a producer id')
@@ -130,7 +135,7 @@ export class BatchClient {
     const batch = buildBatch({ producerId, producerEpoch, baseSequence, timestamp: this.client.ports.clock.wall() }, records)
     const topicData = [{ name: at.topic, partitionData: [{ index: at.partition, records: batch }] }]
     return this.retrying(options, async (attempt) => {
-      const body = { acks: -1, timeoutMs: attempt.timeoutMs, topicData }
+      const body = { acks: options.acks ?? -1, timeoutMs: attempt.timeoutMs, topicData }
       const { responses } = await this.client.toBroker(await this.leaderOf(at, attempt), apis.produce, body, { ...attempt, ...byName })
       const { errorCode, errorMessage, baseOffset } = onlyResult(onlyResult(responses, action).partitionResponses, action)
       check(errorCode, action, errorMessage)

@@ -62,6 +62,7 @@ const pinnedTags = {
   FlushClaim: 23_804,
   Restarts: 23_810,
   TransferReadiness: 23_830,
+  RevokeEligibility: 23_910,
   BrowserAddress: 23_721,
   TokenClaims: 23_722,
   LastBackups: 23_800,

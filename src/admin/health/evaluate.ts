@@ -2,6 +2,7 @@
 import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
+import { uncleanElectionCommand } from '../../protocol/unclean-election-command.ts'
 import { backupWarnings } from './backup-findings.ts'
 import { clientFindings } from './client-findings.ts'
 import { clockWarnings } from './clock-drift.ts'
@@ -56,15 +57,18 @@ export function evaluateHealth(state: HealthState): Health {
   const disks = brokers.flatMap(diskFindings)
   const certificates = certificateFindings(state)
   const clients = clientFindings(state)
+  const findings = nodeFindings(state, { isWarning: false }, problemKinds)
   const problems = [
     ...conflictProblems(state.metadataConflict),
     ...quorumProblems(state),
-    ...nodeFindings(state, { isWarning: false }, problemKinds),
+    ...findings,
     ...brokers.filter((it) => state.metadataConflict?.brokers.includes(it.id) !== true).flatMap(brokerProblems),
     ...disks.filter((it) => it.kind === 'disk-full'),
     ...linkProblems(brokers),
     ...certificates.filter((it) => it.kind === 'certificate-expired'),
-    ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
+    ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader').map((it) =>
+      withElectionCommand(state, it, findings),
+    ),
     ...byCause(state, 'under-min-isr', underMinIsr, outOfSync, 'under min ISR, so writes with acks=all fail'),
     ...byCause(
       state,
@@ -222,6 +226,15 @@ function linkProblems(brokers: readonly BrokerState[]): readonly Problem[] {
     const remedy = 'Check the network, the firewall and advertised.listeners.'
     return problem('link-broken', [to], `${sources} cannot reach broker ${to} at ${group[0]?.to.address}. ${remedy}`)
   })
+}
+
+/** An election needs a running replica. The controller's own finding has the command, or says how long the wait lasts. */
+function withElectionCommand({ brokers }: HealthState, offline: Problem, findings: readonly Problem[]): Problem {
+  const hasRunningReplica = brokers.some((it) => offline.nodes.includes(it.id) && !it.isFenced && it.failure === null)
+  const explained = new Set(findings.filter((it) => it.kind === 'unclean-recovery-waits').flatMap((it) => it.partitions))
+  if (!hasRunningReplica || offline.nodes.length < 2 || offline.partitions.every((it) => explained.has(it))) return offline
+  const remedy = `If the last in-sync replica cannot return, accept the loss of records with "${uncleanElectionCommand(offline.partitions)}".`
+  return { ...offline, message: `${offline.message} ${remedy}` }
 }
 
 /** One problem for each set of brokers that partitions are missing. */

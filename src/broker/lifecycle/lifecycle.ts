@@ -16,7 +16,6 @@ import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/bro
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import { type StorageReport, storageReportField, storageRequestField } from '../../protocol/repair-fields.ts'
 import { blockedBrokerField } from '../../protocol/timeline-fields.ts'
-import { transferReadinessField } from '../../protocol/transfer-readiness.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
 /**
@@ -50,8 +49,6 @@ export interface LifecycleOptions {
   readonly cordonedLogDirs: () => readonly Uuid[] | null
   /** The fields from which the controller judges the fitness of the brokers. */
   readonly fitnessFields?: () => Tagged
-  /** Whether the controller may drain this broker; see `transferReadinessField`. */
-  readonly isReadyForTransfer?: () => boolean
   readonly busyPartitions?: () => BusyPartitions
   readonly storageReport?: () => StorageReport
   readonly logEnds?: (requested: RequestedLogs) => readonly LogEnd[]
@@ -367,8 +364,6 @@ export class BrokerLifecycle {
   private takePrivateFields(): Tagged {
     let fields = this.options.fitnessFields?.() ?? {}
     fields = this.options.withPosition?.(fields) ?? fields
-    const isReady = this.options.isReadyForTransfer?.()
-    if (isReady !== undefined) fields = transferReadinessField.write({ isReady }, fields)
     if (this.requestedLogs.length > 0) fields = logEndsField.write({ logs: this.options.logEnds?.(this.requestedLogs) ?? [] }, fields)
     this.requestedLogs = []
     const partitions = this.busyPartitions()

@@ -190,7 +190,6 @@ export class MetadataManager {
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
       fitnessFields: () => this.subscribers().fitness.heartbeatFields(),
-      isReadyForTransfer: () => this.subscribers().replicas.transfer.isReady,
       busyPartitions: () => this.subscribers().reports.busyPartitions(),
       storageReport: () => this.subscribers().reports.storageReport(),
       logEnds: (requested) => this.subscribers().reports.logEnds(requested),

@@ -24,7 +24,6 @@ import { blockedBrokers, isFrozen, locate, positionOf, timelineOf } from '../../
 export interface MetadataSubscribers {
   readonly replicas: {
     readonly hosted: { apply(changes: ClusterChanges): void; resync(): void; onBrokersChanged(): void }
-    readonly transfer: { readonly isReady: boolean }
     readonly fetchers: { onBrokerChanged(broker: NodeId): void }
     start(): Promise<void>
     suspend(): void

@@ -110,7 +110,6 @@ export function brokerView(
   image: () => ClusterImage,
   ownEpoch: () => number,
   excluded: () => readonly NodeId[],
-  isLeaving: () => boolean,
 ): BrokerView {
   return {
     isEligibleForIsr: (id, epoch) => {
@@ -119,7 +118,6 @@ export function brokerView(
     },
     brokerEpoch: (id) => (id === brokerId ? ownEpoch() : (image().brokers.byId(id)?.epoch ?? -1)),
     isExcluded: (id) => excluded().includes(id),
-    isLeaving,
     openingMs: () => Math.min(openingMsMax, image().topics.partitionCount * openingMsPerPartition),
     isKafka: (id) => isKafkaBroker(image(), id),
   }

@@ -29,6 +29,7 @@ class Proposer {
 }
 
 const proposal = (number: number, isr: readonly number[], partitionEpoch = 5): Extract<PartitionEffect, { type: 'proposeIsr' }> => ({
+  revokesEligibility: false,
   type: 'proposeIsr',
   proposal: number,
   topicId,

@@ -5,6 +5,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { minIsrField } from '../../protocol/min-isr-field.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
+import { revokeEligibilityField } from '../../protocol/revoke-eligibility.ts'
 import type { IsrResponse, PartitionEffect } from '../replication/partition-replica.ts'
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import type { HostedPartition } from './hosted-partition.ts'
@@ -133,6 +134,7 @@ export class AlterPartitionManager {
           newIsrWithEpochs: proposal.isr,
           leaderRecoveryState: proposal.leaderRecoveryState,
           partitionEpoch: proposal.partitionEpoch,
+          ...(proposal.revokesEligibility && revokeEligibilityField.write({})),
         })),
       })),
     }
@@ -166,6 +168,7 @@ function resultsOf(response: AlterPartitionResponse | null): ReadonlyMap<Uuid, R
                 leaderEpoch: it.leaderEpoch,
                 partitionEpoch: it.partitionEpoch,
                 ...minIsrField.read(it),
+                ...(revokeEligibilityField.isIn(it) && { isRevoked: true }),
               }
             : { error: it.errorCode as Exclude<ErrorCode, 0> },
         ]),

@@ -57,7 +57,7 @@ test('with flush.messages=1, records acknowledged with acks=all survive a power 
   }
 })
 
-test("with flush.messages=1, acks=1 waits for the leader's fsync and acks=all also for the followers'", async () => {
+test('with flush.messages=1, acks=1 and acks=all wait for the fsyncs of the leader and the followers', async () => {
   const world = new ClusterWorld(3, 20)
   await world.startAll()
   await createTopic(world, 't', 3, { 'flush.messages': '1' })
@@ -70,7 +70,7 @@ test("with flush.messages=1, acks=1 waits for the leader's fsync and acks=all al
   }
   await timed(-1)
   world.node(slow).diskDelayMs = () => 300
-  assert.ok((await timed(1)) < 100, 'acks=1 does not wait for a slow follower')
+  assert.ok((await timed(1)) >= 300, 'acks=1 waits for a slow follower')
   assert.ok((await timed(-1)) >= 300, 'acks=all waits for a slow follower')
   await world.clock.advance(1_000)
   world.node(slow).diskDelayMs = () => 0

@@ -72,6 +72,8 @@ const truncationBytes = 64 * 1024
 
 const busyForMs: Millis = 10_000
 const checkpointRetryMs: Millis = 1_000
+/** Kafka ignores the timeout of a request with acks=1, so a client may send one that no follower can meet. */
+const leaderAckWaitMsMin: Millis = 5_000
 
 /** Whether the replica had an append recently. A failover moves busy partitions first. */
 export function isBusy(now: Millis, { lastAppendAt }: Pick<HostedPartition, 'lastAppendAt'>): boolean {
@@ -471,8 +473,9 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Calls `done` when `lastOffset` may be acknowledged with acks=1: after the leader's fsync, if one is due, and as `LeaderAcks` allows. */
-  awaitLeaderAck(lastOffset: Offset, deadline: Millis, done: ProduceDone): void {
+  awaitLeaderAck(lastOffset: Offset, requestDeadline: Millis, done: ProduceDone): void {
     this.groupCommit.await(lastOffset + 1, (isDurable) => {
+      const deadline = Math.max(requestDeadline, this.deps.clock.mono() + leaderAckWaitMsMin)
       if (isDurable) this.step({ type: 'acknowledge', ticket: this.ticketFor(done), lastOffset, deadline })
       else done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     })
@@ -485,7 +488,7 @@ export class HostedPartition implements Sleeper {
     return ticket
   }
 
-  /** Fails every `awaitCommit` now, as its deadline would. The records stay in the log, and may still be committed. */
+  /** Fails every produce that waits for the ISR now, as its deadline would. The records stay in the log, and may still be committed. */
   expireProduces(): void {
     for (const ticket of Array.from(this.produces.keys())) {
       const done = this.produces.get(ticket)

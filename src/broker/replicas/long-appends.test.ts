@@ -90,7 +90,7 @@ test('a follower keeps fetching if the leader epoch changes while it writes a la
     if (follower.replica.leaderEpoch === oldEpoch) world.node(3).incarnation?.process.block(10)
     return null
   })
-  await produceRaw(world, 2, at, batchOf('x'.repeat(10_000)), { acks: 1 })
+  await produceRaw(world, 2, at, batchOf('x'.repeat(10_000)), { timeoutMs: 1 })
   await world.until(() => writes.mock.callCount() > 10, 1_000)
 
   // Removing a replica starts a new epoch with the same leader, so the partition stays in its fetcher.
@@ -133,7 +133,7 @@ test('a follower whose disk fills during a large append catches up when it has s
   const { disk } = world.node(3)
   await produceRaw(world, 2, at, batchOf('before'))
   fillDuringAppend(disk)
-  await produceRaw(world, 2, at, batchOf('x'.repeat(10_000)), { acks: 1 })
+  await produceRaw(world, 2, at, batchOf('x'.repeat(10_000)), { timeoutMs: 1 })
   await world.until(() => replicaOn(3).directory.isFull, 1_000)
   assert.equal(replicaOn(3).log.logEndOffset, 1)
 

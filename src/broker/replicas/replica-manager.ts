@@ -21,7 +21,6 @@ import { AlterPartitionManager } from './alter-partition-manager.ts'
 import type { PrefixFinder } from './fetchers/leader-lookups.ts'
 import { FollowerThrottle } from './fetchers/follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
-import { LeaderTransfer } from './leader-transfer.ts'
 import { LogDisposal } from './log-disposal.ts'
 import { FlushClaimKeeper } from './flush-claim.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
@@ -59,7 +58,6 @@ export class ReplicaManager {
   readonly appendQueues = new AppendQueues()
   /** Tiered storage replaces this when it starts. */
   findPrefix: PrefixFinder = () => Promise.resolve('tiered storage is not running on this broker')
-  readonly transfer: LeaderTransfer
   private readonly followerThrottle: FollowerThrottle
   private readonly incarnationId: () => Uuid
 
@@ -78,7 +76,6 @@ export class ReplicaManager {
     this.corruptReplicas = corruptReplicas
     this.proposals = new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch)
     this.isrChanges = new IsrChangeLogger(ports)
-    this.transfer = new LeaderTransfer(context, () => this.hosted.all())
     this.moves = createReplicaMoves(ports, config, {
       directories,
       settings,
@@ -100,7 +97,6 @@ export class ReplicaManager {
           () => view.image,
           brokerEpoch,
           () => metadata.excludedBrokers,
-          () => this.transfer.isLeaving,
         ),
         replicaLagTimeMaxMs: config.replicaLagTimeMaxMs,
         isrRetryBackoffMs,

@@ -83,11 +83,6 @@ export class FollowerProgress {
     this.inMaximalIsr = inIsr
   }
 
-  /** The follower may join the ISR, but its proposal has to wait. It must not fall behind the replicated offset meanwhile. */
-  qualified(): void {
-    this.caughtUpAt(this.lastFetchTime)
-  }
-
   /** Discards the follower's progress until its next fetch. */
   left(): void {
     this.logEndOffset = -1

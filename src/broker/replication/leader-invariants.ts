@@ -35,6 +35,16 @@ export function assertCommitted(leader: LeaderState, proposed: readonly NodeId[]
   }
 }
 
+/** Checks a replicated offset that has just advanced (REP-18). */
+export function assertReplicated(leader: LeaderState, proposed: readonly NodeId[] | undefined): void {
+  const { isr, followers, replicatedOffset } = leader
+  assert(replicatedOffset <= leader.durableOffset, "the replicated offset passed the leader's durable offset")
+  for (const { brokerId, logEndOffset } of followers) {
+    if (logEndOffset >= replicatedOffset) continue
+    assert(!isr.includes(brokerId) && proposed?.includes(brokerId) !== true, 'the replicated offset passed a member of the maximal ISR')
+  }
+}
+
 /** Checks a successful acks=all response for records that end before `requiredOffset` (REP-1, REP-10). */
 export function assertAcknowledged(leader: LeaderState, requiredOffset: Offset): void {
   assert(requiredOffset <= leader.highWatermark, 'records above the high watermark were acknowledged')

@@ -3,12 +3,11 @@ import type { Ticket } from '../../base/machine.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { needsLeaderConfirmation } from '../../protocol/transfer-readiness.ts'
 import type { EffectList } from './effect-list.ts'
 import { FlushComparison, type FlushTimes } from './flush-comparison.ts'
 import { FollowerProgress } from './follower-progress.ts'
 import { LeaderAcks } from './leader-acks.ts'
-import { assertAcknowledged, assertCommitted, assertMembership, assertProposed } from './leader-invariants.ts'
+import { assertAcknowledged, assertCommitted, assertMembership, assertProposed, assertReplicated } from './leader-invariants.ts'
 import { ParkedProduces } from './parked-produces.ts'
 import type {
   IsrResponse,
@@ -39,6 +38,8 @@ export interface LeadershipHost {
 interface Proposal {
   readonly number: number
   readonly isr: readonly NodeId[]
+  /** See `LeaderAcks`. */
+  readonly revokesEligibility: boolean
   readonly resendAt: Millis
   /** When the last attempt ended with an unknown outcome; -Infinity if none did. The controller may still execute that attempt. */
   readonly unknownOutcomeAt: Millis
@@ -77,8 +78,8 @@ function actionForError(error: ErrorCode): ErrorAction {
  * 2. It advances only while the committed ISR has at least `effectiveMinIsr` members (KIP-966).
  * 3. The maximal ISR is the union of the committed ISR and the pending proposal, so a shrink takes effect only once it is committed.
  * 4. At most one proposal is pending. Only its response, or metadata with a higher partition epoch, resolves it.
- * 5. A follower joins the ISR only with the records that all members have, also while the high watermark is stalled. If the leader
- *    expects a transfer, that includes every record that it has acknowledged with acks=1 (`LeaderAcks`).
+ * 5. A follower joins the ISR only with the records that all members have, also while the high watermark is stalled.
+ * 6. acks=1 succeeds only below the replicated offset, and while no replica outside the ISR is eligible to lead (`LeaderAcks`).
  *
  * ISR transitions:
  *   committed --propose--> pending --response NONE, or newer metadata--> committed
@@ -108,9 +109,6 @@ export class Leadership {
   private readonly parked: ParkedProduces
   private readonly acks: LeaderAcks
   private readonly flushes = new FlushComparison()
-  private assignment: PartitionAssignment
-  /** The controller may wait for an AlterPartition request, even without a change, before it transfers the leadership. */
-  private mustConfirmTransfer: boolean
   private proposal: Proposal | null = null
   /** After a rejection, no ISR change is proposed before this time. NEVER if there was no rejection. */
   private backOffUntil: Millis = NEVER
@@ -135,19 +133,16 @@ export class Leadership {
     this.replicatedOffset = highWatermark
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.copyingReplicas = assignment.copyingReplicas ?? []
-    this.assignment = assignment
-    this.mustConfirmTransfer =
-      previous?.mustConfirmTransfer === true || needsLeaderConfirmation(previous?.assignment ?? assignment, assignment)
     this.topicId = assignment.topicId
     this.host = host
     this.options = host.options
     this.effects = host.effects
     this.parked = previous?.parked ?? new ParkedProduces()
-    this.acks = previous?.acks ?? new LeaderAcks(this.effects, this.logEndOffset)
+    this.acks = previous?.acks ?? new LeaderAcks(this.effects)
+    this.acks.hasEligibleOutsideIsr = assignment.hasEligibleOutsideIsr
     this.followers = this.followersOf(now, assignment, [])
     this.flushes.onLeaderOffsets(now, this.logEndOffset, this.durableOffset)
     this.effects.push({ type: 'becameLeader', epoch: this.epoch, epochStartOffset: this.epochStartOffset })
-    if (this.mustConfirmTransfer) this.proposeExpansion(now)
     this.advance(now)
     this.updateLowWatermark()
   }
@@ -160,34 +155,6 @@ export class Leadership {
   /** Kafka also counts the replicas that a reassignment is still copying, and so refuses writes during the move of a sole replica. */
   get effectiveMinIsr(): number {
     return Math.min(this.minInsyncReplicas, this.followers.length + 1 - this.copyingReplicas.length)
-  }
-
-  /** Every ISR member has the records that were acknowledged with acks=1, so any of them could lead without a loss. */
-  get isReadyForTransfer(): boolean {
-    return this.acks.acknowledgedOffset <= this.replicatedOffset
-  }
-
-  /**
-   * The most records acknowledged with acks=1 that a successor could lack if this leader stopped now. Below the minimum ISR, that may be an
-   * eligible leader replica. `running` considers only followers that can still fetch them.
-   */
-  recordsAtRisk(successors: 'running' | 'all'): number {
-    const isBelowMinimum = this.isr.length < this.effectiveMinIsr
-    const mayLead = (follower: FollowerProgress): boolean =>
-      follower.inMaximalIsr || (isBelowMinimum && (successors === 'all' || this.options.brokers.isEligibleForIsr(follower.brokerId, -1)))
-    const ends = this.followers.filter(mayLead).map((follower) => Math.max(follower.logEndOffset, this.highWatermark))
-    return Math.max(0, Math.max(this.acks.acknowledgedOffset, this.acks.inheritedOffset) - Math.min(...ends))
-  }
-
-  /** Whether planned work may elect another leader soon: a reassignment, a drain, a controlled shutdown or a preferred election. */
-  private expectsTransfer(now: Millis): boolean {
-    const { brokerId, brokers } = this.options
-    const { replicas, removingReplicas } = this.assignment
-    if (removingReplicas.includes(brokerId) || brokers.isLeaving()) return true
-    const preferred = this.follower(replicas[0] ?? brokerId)
-    // A demoted broker is not elected, and waiting for it would undo the demotion.
-    if (preferred === undefined || brokers.isExcluded(preferred.brokerId)) return false
-    return preferred.inMaximalIsr || this.isAboutToJoin(now, preferred)
   }
 
   /** Null unless the followers could commit the records of the leader's running flush without it. */
@@ -213,8 +180,7 @@ export class Leadership {
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.copyingReplicas = assignment.copyingReplicas ?? []
-    this.mustConfirmTransfer ||= needsLeaderConfirmation(this.assignment, assignment)
-    this.assignment = assignment
+    this.acks.hasEligibleOutsideIsr = assignment.hasEligibleOutsideIsr
     this.backOffUntil = NEVER
     for (const follower of this.followers) if (this.hasLeft(follower, assignment)) follower.left()
     this.followers = this.followersOf(now, assignment, this.followers)
@@ -241,7 +207,7 @@ export class Leadership {
   }
 
   reportRecovered(): void {
-    if (this.proposal === null && this.backOffUntil === NEVER) this.propose(this.isr)
+    if (this.mayPropose) this.propose({ isr: this.isr })
   }
 
   /** A broker may have become eligible or ineligible for the ISR. */
@@ -281,16 +247,11 @@ export class Leadership {
     else this.parked.park(ticket, lastOffset + 1, deadline)
   }
 
-  /** Handles an acks=1 request whose records are durable on the leader. It succeeds by `deadline`, so that the client does not retry it. */
+  /** Handles an acks=1 request. */
   acknowledge(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
-    const mustWait = lastOffset >= this.replicatedOffset && this.expectsTransfer(now) && !this.hasFailedMember(now)
-    if (mustWait) this.acks.delay(ticket, lastOffset + 1, Math.min(deadline, now + this.options.replicaLagTimeMaxMs))
-    else this.acks.acknowledge(ticket, lastOffset + 1)
-  }
-
-  /** Without a controller such a member stays in the ISR, and must not stop writes with acks=1. */
-  private hasFailedMember(now: Millis): boolean {
-    return this.followers.some((follower) => follower.inMaximalIsr && !follower.isCaughtUp(now, this.logEndOffset, this.lagMsMax(follower)))
+    assert(lastOffset < this.logEndOffset, 'a produce waits for an offset beyond the end of the log')
+    this.acks.park(ticket, lastOffset + 1, deadline)
+    this.advanceAcks(now)
   }
 
   followerFetched(now: Millis, replica: NodeId, brokerEpoch: number, fetchOffset: Offset, logStartOffset: Offset): void {
@@ -313,7 +274,7 @@ export class Leadership {
   onIsrResponse(now: Millis, number: number, response: IsrResponse): void {
     const proposal = this.proposal
     if (proposal === null || proposal.number !== number || proposal.resendAt !== NEVER) return
-    if (response.error === ErrorCode.NONE) this.proposalAccepted(now, response)
+    if (response.error === ErrorCode.NONE) this.proposalAccepted(now, proposal, response)
     else this.proposalRejected(now, proposal, response.error)
   }
 
@@ -324,7 +285,7 @@ export class Leadership {
 
   wake(now: Millis): void {
     this.parked.expire(now, (ticket) => this.produceDone(ticket, ErrorCode.REQUEST_TIMED_OUT))
-    this.acks.wake(now)
+    this.acks.expire(now)
     if (this.proposal !== null) this.maybeResend(now, this.proposal)
     else if (now >= this.nextProposalAt()) this.proposeAnything(now)
     if (now >= this.heldBackUntil) this.advance(now)
@@ -366,15 +327,22 @@ export class Leadership {
     this.heldBackUntil = NEVER
     if (this.flushes.awaitsFollowers && this.canFollowersCommitFlush()) this.flushes.onFollowersDone(now)
     const reached = this.replicatedUpTo(now)
-    if (reached > this.replicatedOffset) this.advanceReplicatedOffset(now, reached)
+    if (reached > this.replicatedOffset) this.advanceReplicatedOffset(reached)
     if (reached > this.highWatermark && this.isr.length >= this.effectiveMinIsr) this.advanceHighWatermark(reached)
+    this.advanceAcks(now)
   }
 
-  private advanceReplicatedOffset(now: Millis, reached: Offset): void {
-    const wasReady = this.isReadyForTransfer
+  private advanceReplicatedOffset(reached: Offset): void {
     this.replicatedOffset = reached
-    this.acks.onReplicated(reached)
-    if (!wasReady && this.isReadyForTransfer) this.proposeExpansion(now)
+    assertReplicated(this, this.proposal?.isr)
+  }
+
+  /** Completes the acks=1 requests that every electable replica has, and asks for a revocation if the others need one. */
+  private advanceAcks(now: Millis): void {
+    if (!this.acks.isWaiting) return
+    const needsRevocation = this.isr.length < this.effectiveMinIsr && this.acks.needsRevocation(now)
+    this.acks.acknowledgeUpTo(needsRevocation ? this.highWatermark : this.replicatedOffset)
+    if (needsRevocation && this.acks.isWaiting && this.mayPropose) this.propose({ isr: this.isr, revokesEligibility: true })
   }
 
   private advanceHighWatermark(reached: Offset): void {
@@ -397,13 +365,10 @@ export class Leadership {
    * could never join.
    */
   private waitsForJoin(now: Millis, follower: FollowerProgress): boolean {
-    if (!this.isAboutToJoin(now, follower)) return false
-    this.heldBackUntil = Math.min(this.heldBackUntil, follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs)
+    const until = follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs
+    if (follower.logEndOffset < 0 || now >= until || !this.isAdmitted(follower)) return false
+    this.heldBackUntil = Math.min(this.heldBackUntil, until)
     return true
-  }
-
-  private isAboutToJoin(now: Millis, follower: FollowerProgress): boolean {
-    return follower.logEndOffset >= 0 && now < follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs && this.isAdmitted(follower)
   }
 
   private isEligible(follower: FollowerProgress): boolean {
@@ -416,6 +381,10 @@ export class Leadership {
     return !this.options.brokers.isExcluded(follower.brokerId) || needsExcludedReplica(this.isr.length, this.minInsyncReplicas)
   }
 
+  private get mayPropose(): boolean {
+    return this.proposal === null && this.backOffUntil === NEVER
+  }
+
   private nextProposalAt(): Millis {
     return this.backOffUntil === NEVER ? this.nextLag() : this.backOffUntil
   }
@@ -424,10 +393,11 @@ export class Leadership {
     this.backOffUntil = NEVER
     this.proposeExpansion(now)
     if (this.proposal === null) this.proposeShrink(now)
+    this.advanceAcks(now)
   }
 
   private maybeResend(now: Millis, proposal: Proposal): void {
-    if (now >= proposal.resendAt) this.propose(proposal.isr, proposal.unknownOutcomeAt)
+    if (now >= proposal.resendAt) this.propose(proposal)
   }
 
   /** The earliest time at which an ISR member exceeds the maximum lag. A member at the log end has no deadline. */
@@ -454,24 +424,17 @@ export class Leadership {
     const behind = this.followers.filter(
       (follower) => follower.inIsr && !follower.isCaughtUp(now, this.logEndOffset, this.lagMsMax(follower)),
     )
-    if (behind.length > 0) this.propose(this.isr.filter((id) => !behind.some((follower) => follower.brokerId === id)))
+    if (behind.length > 0) this.propose({ isr: this.isr.filter((id) => !behind.some((follower) => follower.brokerId === id)) })
   }
 
   /**
    * Proposes followers that have fetched, in this epoch, at or beyond both the replicated offset and the epoch's start offset. The broker
    * must be registered, unfenced and not shutting down. It must also still be fetching, or it would flap in and out of the ISR.
-   *
-   * The proposal can complete a reassignment or let the preferred replica be elected, so it waits until the leader is ready for that.
    */
   private proposeExpansion(now: Millis): void {
-    if (this.proposal !== null || this.backOffUntil !== NEVER) return
+    if (!this.mayPropose) return
     const joining = this.followers.filter((follower) => !follower.inIsr && this.mayJoin(now, follower))
-    if (joining.length === 0 && !this.mustConfirmTransfer) return
-    if (!this.isReadyForTransfer) {
-      for (const follower of joining) follower.qualified()
-      if (this.expectsTransfer(now)) return
-    }
-    this.propose([...this.isr, ...joining.map((follower) => follower.brokerId)])
+    if (joining.length > 0) this.propose({ isr: [...this.isr, ...joining.map((follower) => follower.brokerId)] })
   }
 
   private mayJoin(now: Millis, follower: FollowerProgress): boolean {
@@ -479,11 +442,11 @@ export class Leadership {
     return follower.isFetching(now, this.logEndOffset, this.options.replicaLagTimeMaxMs) && this.isAdmitted(follower)
   }
 
-  private propose(isr: readonly NodeId[], unknownOutcomeAt = -Infinity): void {
+  private propose({ isr, revokesEligibility = false, unknownOutcomeAt = -Infinity }: Pick<Proposal, 'isr'> & Partial<Proposal>): void {
     if (this.proposal === null) assertProposed(this, isr)
     else assert(isr === this.proposal.isr && this.proposal.resendAt !== NEVER, 'two ISR proposals are pending')
     const number = this.host.nextProposal()
-    this.proposal = { number, isr, resendAt: NEVER, unknownOutcomeAt }
+    this.proposal = { number, isr, revokesEligibility, resendAt: NEVER, unknownOutcomeAt }
     for (const follower of this.followers) follower.inMaximalIsr = follower.inIsr || isr.includes(follower.brokerId)
     assertMembership(this, isr)
     this.effects.push({
@@ -494,6 +457,7 @@ export class Leadership {
       leaderEpoch: this.epoch,
       partitionEpoch: this.partitionEpoch,
       leaderRecoveryState: recovered,
+      revokesEligibility,
     })
   }
 
@@ -502,14 +466,15 @@ export class Leadership {
     return { brokerId, brokerEpoch: brokerId === own ? brokers.brokerEpoch(own) : (this.follower(brokerId)?.brokerEpoch ?? -1) }
   }
 
-  private proposalAccepted(now: Millis, response: Extract<IsrResponse, { readonly isr: readonly NodeId[] }>): void {
+  private proposalAccepted(now: Millis, proposal: Proposal, response: Extract<IsrResponse, { readonly isr: readonly NodeId[] }>): void {
     if (response.leaderEpoch !== this.epoch || response.partitionEpoch < this.partitionEpoch) return
     // The response has overtaken a raise of the minimum. Under the old one, this ISR could commit records that the eligible replicas lack.
     // The proposal stays pending until the metadata brings both changes in order.
     const isChange = response.partitionEpoch > this.partitionEpoch
     if (isChange && response.minIsr !== undefined && response.minIsr > this.minInsyncReplicas) return
     this.partitionEpoch = response.partitionEpoch
-    this.mustConfirmTransfer = false
+    if (this.isr.some((id) => !response.isr.includes(id))) this.acks.hasEligibleOutsideIsr = true
+    if (proposal.revokesEligibility) this.acks.onRevocationResponse(now, response.isRevoked === true)
     this.commitIsr(now, response.isr)
   }
 

@@ -17,7 +17,7 @@ function assignment(changes: Partial<PartitionAssignment> = {}): PartitionAssign
     partitionEpoch: 10,
     leaderRecoveryState: 0,
     addingReplicas: [],
-    removingReplicas: [],
+    hasEligibleOutsideIsr: false,
     minInsyncReplicas: 2,
     logEndOffset: 10,
     logStartOffset: 0,
@@ -32,7 +32,6 @@ class Fixture {
   readonly brokerEpochs = new Map<number, number>()
   readonly replica: PartitionReplica
   readonly kafkaBrokers = new Set<number>()
-  isLeaving = false
 
   constructor(changes: Partial<PartitionAssignment> = {}, openingMs = 0) {
     const brokers = {
@@ -40,7 +39,6 @@ class Fixture {
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
       isExcluded: (id: number) => this.excluded.has(id),
-      isLeaving: () => this.isLeaving,
       isKafka: (id: number) => this.kafkaBrokers.has(id),
     }
     this.replica = new PartitionReplica({ brokerId: 1, brokers, replicaLagTimeMaxMs: lagMs, isrRetryBackoffMs: 100 })
@@ -482,80 +480,96 @@ test('below the minimum ISR, a follower joins only with the records above the hi
 test('below the minimum ISR, a follower that is always one fetch behind joins', () => {
   const fixture = new Fixture({ replicas: [1, 2], isr: [1] })
   const effects = [11, 12, 13, 14].flatMap((end) => [...fixture.step(end, ...acksOne(end)), ...fixture.fetch(end, 2, end - 1)])
-  assert.deepEqual([proposed(effects), acknowledged(effects)], [[[1, 2]], [11, 12, 13, 14]])
+  assert.deepEqual([proposed(effects), acknowledged(effects)], [[[1, 2]], [11, 12, 13]])
 })
 
-for (const [reason, changes, isLeaving] of [
-  ['is being removed', { replicas: [1, 2, 3, 4], addingReplicas: [4], removingReplicas: [1] }, false],
-  ['is not the preferred replica', { replicas: [2, 1, 3] }, false],
-  ['is in maintenance or shutting down', {}, true],
-] as const) {
-  test(`a leader that ${reason} acknowledges acks=1 when the whole ISR has the record`, () => {
-    const fixture = new Fixture(changes)
-    fixture.isLeaving = isLeaving
-    assert.deepEqual(acknowledged([...fixture.step(1, ...acksOne(11), ...acksOne(12)), ...fixture.fetch(2, 2, 12)]), [])
-    assert.deepEqual(acknowledged(fixture.fetch(3, 3, 11)), [11])
-    const deposed = fixture.step(4, { type: 'assigned', assignment: assignment({ leader: 2, leaderEpoch: 5, partitionEpoch: 11 }) })
-    assert.deepEqual(only(deposed, 'produceDone'), [{ type: 'produceDone', ticket: 12, error: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
-  })
-}
-
-test('acks=1 does not wait while the preferred replica is far behind, and that replica joins only with every acknowledged record', () => {
-  const fixture = new Fixture({ replicas: [2, 1, 3], isr: [1, 3] })
-  fixture.fetch(1, 2, 3)
-  fixture.fetch(1, 3, 10)
-  assert.deepEqual(acknowledged(fixture.step(500, ...acksOne(20))), [20])
-  const waiting = [...fixture.fetch(501, 2, 9), ...fixture.step(502, ...acksOne(21)), ...fixture.fetch(700, 2, 10)]
-  assert.deepEqual([acknowledged(waiting), proposed(waiting)], [[21], []])
-  const later = [...fixture.step(701, ...acksOne(22)), ...fixture.fetch(702, 3, 22)]
-  assert.deepEqual([acknowledged(later), proposed(later)], [[], []])
-  assert.deepEqual(proposed(fixture.fetch(703, 2, 21)), [[1, 3, 2]])
+test('acks=1 succeeds when the whole ISR has the record, and fails if the leader is replaced first', () => {
+  const fixture = new Fixture()
+  assert.deepEqual(acknowledged([...fixture.step(1, ...acksOne(11), ...acksOne(12)), ...fixture.fetch(2, 2, 12)]), [])
+  assert.deepEqual(acknowledged(fixture.fetch(3, 3, 11)), [11])
+  const deposed = fixture.step(4, { type: 'assigned', assignment: assignment({ leader: 2, leaderEpoch: 5, partitionEpoch: 11 }) })
+  assert.deepEqual(only(deposed, 'produceDone'), [{ type: 'produceDone', ticket: 12, error: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
 })
 
-test('acks=1 does not wait for a preferred replica that is demoted', () => {
-  const fixture = new Fixture({ replicas: [2, 1], isr: [2, 1] })
-  fixture.excluded.add(2)
-  assert.deepEqual(acknowledged(fixture.step(1, ...acksOne(11))), [11])
+test("acks=1 waits for the leader's own fsync", () => {
+  const fixture = new Fixture({ replicas: [1], isr: [1] })
+  const request = { type: 'acknowledge', ticket: 11, lastOffset: 10, deadline: Infinity } as const
+  assert.deepEqual(acknowledged(fixture.step(1, { type: 'appended', logEndOffset: 11, durableOffset: 10 }, request)), [])
+  assert.deepEqual(acknowledged(fixture.step(2, { type: 'flushed', durableOffset: 11 })), [11])
 })
 
-test("a delayed write with acks=1 succeeds at its request's deadline", () => {
-  const fixture = new Fixture({ replicas: [2, 1, 3] })
-  assert.deepEqual(acknowledged(fixture.step(1, ...acksOne(11, 300))), [])
-  assert.deepEqual(acknowledged(fixture.replica.wake(300)), [11])
+test('acks=1 times out if a follower lacks the record', () => {
+  const fixture = new Fixture()
+  fixture.step(1, ...acksOne(11, 300))
+  assert.equal(fixture.replica.wakeAt(), 300)
+  assert.deepEqual(fixture.replica.wake(300), [{ type: 'produceDone', ticket: 11, error: ErrorCode.REQUEST_TIMED_OUT }])
 })
 
-test('a follower that fails while no controller can remove it delays acks=1 once, for the maximum lag', () => {
-  const fixture = new Fixture({ replicas: [2, 1, 3] })
-  for (const id of [2, 3]) fixture.fetch(0, id, 10)
-  fixture.step(100, ...acksOne(11))
-  fixture.fetch(101, 2, 11)
-  assert.deepEqual(acknowledged(fixture.replica.wake(100 + lagMs)), [11])
-  assert.deepEqual(acknowledged(fixture.step(101 + lagMs, ...acksOne(12))), [12])
+test('acks=1 waits for a failed follower until the controller has removed it', () => {
+  const fixture = new Fixture()
+  fixture.step(1, ...acksOne(11))
+  fixture.fetch(2, 2, 11)
+  const waiting = fixture.replica.wake(lagMs)
+  assert.deepEqual([proposed(waiting), acknowledged(waiting)], [[[1, 2]], []])
+  assert.deepEqual(acknowledged(fixture.step(lagMs, { type: 'isrResponse', proposal: 1, response: accepted([1, 2]) })), [11])
 })
 
-for (const [change, changes] of [
-  ['only removes it', { replicas: [2, 3, 1], removingReplicas: [1] }],
-  ['prefers a follower', { replicas: [2, 1, 3] }],
-] as const) {
-  test(`a leader confirms a reassignment that ${change} once, when the ISR has its acks=1 records`, () => {
+const revocations = (effects: readonly PartitionEffect[]): number[] =>
+  only(effects, 'proposeIsr').flatMap((it) => (it.revokesEligibility ? it.proposal : []))
+const revoked = (proposal: number, partitionEpoch = 11): PartitionInput => ({
+  type: 'isrResponse',
+  proposal,
+  response: { ...accepted([1], partitionEpoch), isRevoked: true },
+})
+const withEligible = { isr: [1], hasEligibleOutsideIsr: true }
+
+test('below the minimum ISR, acks=1 first revokes the eligibility of other replicas, once', () => {
+  const fixture = new Fixture(withEligible)
+  assert.deepEqual(revocations(fixture.step(1, append(11))), [], 'acks=0 leaves them eligible')
+  const waiting = fixture.step(2, ...acksOne(12), ...acksOne(13))
+  assert.deepEqual([revocations(waiting), acknowledged(waiting)], [[1], []])
+  const later = fixture.step(1e6, revoked(1), ...acksOne(14))
+  assert.deepEqual([revocations(later), acknowledged(later), fixture.replica.highWatermark], [[], [12, 13, 14], 5])
+})
+
+test('the retry of a committed record needs no revocation', () => {
+  const effects = new Fixture(withEligible).step(1, { type: 'acknowledge', ticket: 5, lastOffset: 4, deadline: Infinity })
+  assert.deepEqual([revocations(effects), acknowledged(effects)], [[], [5]])
+})
+
+test('a waiting acks=1 request needs a revocation after the ISR has shrunk below the minimum', () => {
+  const shrinks: readonly PartitionInput[] = [
+    { type: 'isrResponse', proposal: 1, response: accepted([1]) },
+    { type: 'assigned', assignment: assignment({ ...withEligible, partitionEpoch: 11, logEndOffset: 11 }) },
+    { type: 'assigned', assignment: assignment({ ...withEligible, partitionEpoch: 11, leaderEpoch: 5, logEndOffset: 11 }) },
+  ]
+  for (const shrink of shrinks) {
     const fixture = new Fixture()
     fixture.step(1, ...acksOne(11))
-    const reassigned = fixture.step(2, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 11, logEndOffset: 11 }) })
-    assert.deepEqual(proposed([...reassigned, ...fixture.fetch(3, 2, 11)]), [])
-    assert.deepEqual(proposed(fixture.fetch(4, 3, 11)), [[1, 2, 3]])
-    const response = { ...accepted([1, 2, 3]), minIsr: 3 }
-    assert.deepEqual(proposed(fixture.step(5, { type: 'isrResponse', proposal: 1, response }, append(12))), [])
-    assert.deepEqual(proposed(fixture.replica.wake(5 + lagMs)), [[1]])
-  })
+    fixture.replica.wake(lagMs)
+    const effects = fixture.step(lagMs, shrink)
+    assert.deepEqual([revocations(effects), acknowledged(effects)], [[2], []])
+  }
+})
 
-  test(`a leader confirms a reassignment that ${change} in its next leader epoch too`, () => {
-    const fixture = new Fixture()
-    fixture.step(1, ...acksOne(11))
-    fixture.step(2, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 11, logEndOffset: 11 }) })
-    fixture.step(3, { type: 'assigned', assignment: assignment({ ...changes, partitionEpoch: 12, leaderEpoch: 5, logEndOffset: 11 }) })
-    assert.deepEqual(proposed([...fixture.fetch(4, 2, 11), ...fixture.fetch(5, 3, 11)]), [[1, 2, 3]])
-  })
-}
+test('a revocation is repeated after a failure, until the metadata shows it', () => {
+  for (const error of [ErrorCode.NETWORK_EXCEPTION, ErrorCode.OPERATION_NOT_ATTEMPTED]) {
+    const fixture = new Fixture(withEligible)
+    const failed = fixture.step(1, ...acksOne(11), { type: 'isrResponse', proposal: 1, response: { error } })
+    assert.deepEqual([revocations(failed), acknowledged(failed)], [[1], []])
+    assert.deepEqual(revocations(fixture.replica.wake(101)), [2])
+    const shown = assignment({ isr: [1], partitionEpoch: 11, logEndOffset: 11 })
+    assert.deepEqual(acknowledged(fixture.step(102, { type: 'assigned', assignment: shown })), [11])
+  }
+})
+
+test('writes continue under a controller that ignores the revocation, and the leader asks again later', () => {
+  const fixture = new Fixture(withEligible)
+  const ignored = fixture.step(1, ...acksOne(11), { type: 'isrResponse', proposal: 1, response: accepted([1], 10) })
+  assert.deepEqual(acknowledged([...ignored, ...fixture.step(10_000, ...acksOne(12))]), [11, 12])
+  const again = fixture.step(10_001, ...acksOne(13))
+  assert.deepEqual([revocations(again), acknowledged(again)], [[2], []])
+})
 
 test('a replica that is being copied counts towards the minimum ISR from its first time in the ISR', () => {
   const fixture = new Fixture({ isr: [1], addingReplicas: [2, 3], copyingReplicas: [2, 3] })
@@ -566,12 +580,4 @@ test('a replica that is being copied counts towards the minimum ISR from its fir
   // The controller has made broker 2 an eligible leader replica, which the leader's metadata does not show yet.
   fixture.step(3 + lagMs, { type: 'isrResponse', proposal: 2, response: accepted([1], 12) })
   assert.deepEqual([fixture.replica.appendError(-1), fixture.replica.highWatermark], [ErrorCode.NOT_ENOUGH_REPLICAS, 10])
-})
-
-test('below the minimum ISR, records are at risk until every replica that could be elected has them', () => {
-  const fixture = new Fixture({ isr: [1] })
-  fixture.ineligible.add(3)
-  fixture.step(1, ...acksOne(50))
-  fixture.fetch(2, 2, 30)
-  assert.deepEqual([fixture.replica.recordsAtRisk('running'), fixture.replica.recordsAtRisk('all')], [20, 45])
 })

@@ -17,8 +17,6 @@ export interface BrokerView {
   isKafka(brokerId: NodeId): boolean
   /** The controller has excluded the broker as slow or stalling (decision 0072). */
   isExcluded(brokerId: NodeId): boolean
-  /** This broker is in maintenance or about to shut down, so its leaderships will move. */
-  isLeaving(): boolean
   /** How long a sound broker may need to open all its replicas. */
   openingMs?(): Millis
 }
@@ -48,7 +46,8 @@ export interface PartitionAssignment {
   readonly partitionEpoch: Epoch
   readonly leaderRecoveryState: LeaderRecoveryState
   readonly addingReplicas: readonly NodeId[]
-  readonly removingReplicas: readonly NodeId[]
+  /** The controller regards a replica outside the ISR as complete; see `LeaderAcks`. */
+  readonly hasEligibleOutsideIsr: boolean
   /** The adding replicas that do not count towards the effective minimum ISR; see `copyingReplicas`. None by default. */
   readonly copyingReplicas?: readonly NodeId[]
   /** `min.insync.replicas` of the topic; the effective minimum is the lesser of it and the number of replicas that count. */
@@ -76,6 +75,8 @@ export type IsrResponse =
       readonly partitionEpoch: Epoch
       /** The controller's `min.insync.replicas`, if the partition has eligible leader replicas. */
       readonly minIsr?: number
+      /** The controller has applied `revokesEligibility`. */
+      readonly isRevoked?: boolean
     }
   | { readonly error: Exclude<ErrorCode, typeof ErrorCode.NONE> }
 
@@ -101,7 +102,7 @@ export type PartitionInput =
   | { readonly type: 'logStartMoved'; readonly logStartOffset: Offset }
   /** An acks=all produce request waits for its records, which end at `lastOffset` in the local log, to be committed. */
   | { readonly type: 'produce'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
-  /** An acks=1 produce request has its records, which end at `lastOffset`, durable in the local log. */
+  /** An acks=1 produce request waits for its records, which end at `lastOffset`, to be on every replica that may be elected. */
   | { readonly type: 'acknowledge'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
   /**
    * A replica fetched, which acknowledges all records below `fetchOffset`. Send this only if `fetchError` returned NONE and the log found
@@ -140,6 +141,8 @@ export type PartitionEffect =
       readonly leaderEpoch: Epoch
       readonly partitionEpoch: Epoch
       readonly leaderRecoveryState: LeaderRecoveryState
+      /** No replica outside `isr` may count as complete any longer. */
+      readonly revokesEligibility: boolean
     }
   /** The committed ISR changed. For logging and metrics. */
   | { readonly type: 'isrChanged'; readonly isr: readonly NodeId[]; readonly partitionEpoch: Epoch }
@@ -309,16 +312,6 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   /** The smallest log start offset of the live replicas; -1 unless this broker is the leader and knows all of them. */
   get lowWatermark(): Offset {
     return this.state.kind === 'leader' ? this.state.leadership.lowWatermark : NO_OFFSET
-  }
-
-  /** False while this broker is the leader, and an ISR member may lack records that it has acknowledged with acks=1. */
-  get isReadyForTransfer(): boolean {
-    return this.state.kind !== 'leader' || this.state.leadership.isReadyForTransfer
-  }
-
-  /** See `Leadership.recordsAtRisk`; 0 unless this broker is the leader. */
-  recordsAtRisk(successors: 'running' | 'all'): number {
-    return this.state.kind === 'leader' ? this.state.leadership.recordsAtRisk(successors) : 0
   }
 
   /** See `Leadership.flushTimes`; null unless this broker is the leader. */

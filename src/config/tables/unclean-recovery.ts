@@ -13,5 +13,5 @@ export const replicaWaitKey = int('odradek.unclean.recovery.wait.ms', 30_000, 'm
   valid: atLeast(-1),
   does:
     'How long a partition with `flush.messages=1` and no leader [waits for a missing replica](../operations/recovery.md#a-partition-without-a-leader), ' +
-    'once two in-sync replicas have reported intact logs. With weaker evidence, it waits ten times as long. -1 waits without limit.',
+    'once the other logs show that nothing is lost. If they cannot show that, it waits without limit, as it does with -1.',
 })

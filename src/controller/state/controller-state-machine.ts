@@ -33,7 +33,6 @@ import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
-import { UnconfirmedTransfers } from './partitions/unconfirmed-transfers.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, completeReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { recoverMetadata } from './recovery/recover-metadata.ts'
@@ -109,7 +108,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
   private drain: MaintenanceDrain | null = null
-  private readonly transfers = new UnconfirmedTransfers()
   private readonly joins = new NodeJoins(this.image)
   private readonly recovery: UncleanRecovery
   private isActive = false
@@ -138,7 +136,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       reportedLogs: new ReportedLogs(image),
       shrinks: new UnconfirmedShrinks(),
       transferReadiness: new Map(),
-      transfers: this.transfers,
       restores: new OpenRestores(image, entropy),
       joins: this.joins,
       timelineReports: new TimelineReports(image),
@@ -192,7 +189,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
     this.drain?.maybeSchedule(now)
     const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
-    this.transfers.onDecided(this.state, now, command, out)
     this.joins.onDecided(out)
     if (this.state.index.reassigning.size > 0 && changesMinIsr(out)) this.nextCompletionRound = now
     return this.repair?.onDecided(now, command, reply, out) ?? reply
@@ -217,7 +213,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { failover } = this.state
     if (isFrozen(this.image)) return false
     if (this.hasInactiveIsrMembers) return command.api !== 'activate'
-    if (!failover.isRunning) return command.api === 'electLeaders' && this.transfers.delaysElections
+    if (!failover.isRunning) return false
     if (command.api === 'fence' && this.image.brokers.isActive(command.brokerId)) failover.expedite()
     return !commandsDuringFailover.has(command.api)
   }
@@ -266,7 +262,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.recovery.reset()
     this.state.shrinks.clear()
     this.state.transferReadiness.clear()
-    this.transfers.clear()
     this.state.timelineReports.begin(now)
     this.state.restores.clear()
     this.joins.beginTerm()
@@ -303,7 +298,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.nextExpiry()?.at ?? NEVER,
       this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
-      this.transfers.nextRoundAt,
       this.nextRebalance,
       this.nextUncleanRound,
       this.nextCompletionRound,
@@ -352,8 +346,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.recovery.runRound(now, out)
     } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
       this.repair.runRound(now, out)
-    } else if (this.transfers.nextRoundAt <= now) {
-      this.transfers.runRound(this.state, now, out)
     } else {
       this.runPartitionRound(now, out)
     }

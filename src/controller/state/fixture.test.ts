@@ -1,3 +1,4 @@
+import { revokeEligibilityField } from '../../protocol/revoke-eligibility.ts'
 import { transferReadinessField } from '../../protocol/transfer-readiness.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import assert from 'node:assert/strict'
@@ -264,6 +265,7 @@ export class TestController {
               leaderEpoch: options.leaderEpoch ?? partition.leaderEpoch,
               partitionEpoch: options.partitionEpoch ?? partition.partitionEpoch,
               leaderRecoveryState: options.recovery ?? 0,
+              ...(options.revokesEligibility === true && revokeEligibilityField.write({})),
               newIsr: [],
               newIsrWithEpochs: isr.map((brokerId) => ({
                 brokerId,
@@ -285,6 +287,7 @@ interface AlterIsr {
   readonly leaderEpoch?: number
   readonly partitionEpoch?: number
   readonly recovery?: number
+  readonly revokesEligibility?: boolean
   readonly memberEpochs?: Readonly<Record<number, number>>
 }
 

@@ -47,10 +47,8 @@ export interface ControllerState {
   readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
   readonly shrinks: UnconfirmedShrinks
-  /** The `transferReadinessField` of each broker's last heartbeat. Kafka has no entry. */
+  /** The `transferReadinessField` of each broker's last heartbeat. Only brokers of release 0.8.0 have an entry. */
   readonly transferReadiness: Map<NodeId, boolean>
-  /** `UnconfirmedTransfers` implements it. */
-  readonly transfers: { awaitsLeaderOf(partition: PartitionImage): boolean }
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** `NodeJoins` implements it. */

@@ -13,7 +13,7 @@ import { NetworkFaults } from '../campaign/network-faults.ts'
 import { Nodes } from '../campaign/nodes.ts'
 import { obstacles } from '../campaign/progress.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
-import { eventually } from '../combined/context.ts'
+import { eventually, replicaOn } from '../combined/context.ts'
 import { readReplicas } from '../combined/replica-reader.ts'
 import { type IsCommitted, TopicModel } from '../combined/topic-model.ts'
 import { type Load, Writers } from '../combined/writers.ts'
@@ -71,7 +71,10 @@ export class BlackoutsRun {
     })
     const diskFaults = (this.diskFaults = new DiskFaults(context))
     this.durability = new Durability(context)
-    this.writers = new Writers(world, { transactional: kept, others: topics }, eventLog, options.seed, load)
+    this.writers = new Writers(world, { transactional: kept, others: topics }, eventLog, options.seed, {
+      ...load,
+      mayLoseAcksOne: (topic) => this.isOnlyOnBadDisk(topic),
+    })
     this.deleter = new Deleter(context, this.durability, trimmed)
     const deps = { diskFaults, durability: this.durability, deleter: this.deleter }
     this.checker = new SurvivalChecker(context, deps)
@@ -95,6 +98,13 @@ export class BlackoutsRun {
       node.diskDelayMs = () => prng.fraction() * options.diskDelayMs
     }
     return world
+  }
+
+  /** Below `min.insync.replicas`, acks=1 relies on the leader's disk. */
+  private isOnlyOnBadDisk(topic: string): boolean {
+    const { world, options } = this.context
+    const hosted = options.badNode === null ? undefined : replicaOn(world, options.badNode, topic)
+    return hosted?.isLeader === true && hosted.replica.isr.length === 1
   }
 
   private onLine(line: LogLine): void {

@@ -44,7 +44,7 @@ export interface BlackoutsOptions {
 
 /** A durable partition waits this long for a missing replica, if two in-sync replicas are intact. */
 export const shortWaitMs: Millis = 2_000
-/** The wait with one intact replica. Only this wait may leave records behind. */
+/** The longest limited wait. A partition that may lose records must outlast it. */
 export const longWaitMs: Millis = 10 * shortWaitMs
 export const brokerFlushKey = 'log.flush.interval.messages'
 

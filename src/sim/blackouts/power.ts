@@ -11,7 +11,7 @@ import type { BlackoutsContext } from './context.ts'
 import type { Deleter } from './deleter.ts'
 import type { DiskFaults } from './disk-faults.ts'
 import type { Durability } from './durability.ts'
-import { type Blackout, type FaultAfter, type FaultBefore, hasTransactions, longWaitMs, shortWaitMs } from './options.ts'
+import { type Blackout, type FaultAfter, type FaultBefore, longWaitMs, shortWaitMs } from './options.ts'
 import type { SurvivalChecker } from './survival-checker.ts'
 
 /** Includes the 5 s for which rebooted voters wait for a missing one, and TCP's retransmissions. */
@@ -66,7 +66,7 @@ export class Power {
     }
     await this.restore(early)
     const intactReports = intact.filter((id) => id !== late).length - Number(mayShrink)
-    const waitMs = this.deps.durability.isInEffect ? ([null, longWaitMs, shortWaitMs][intactReports] ?? null) : null
+    const waitMs = this.deps.durability.isInEffect && intactReports >= 2 ? shortWaitMs : null
     await Promise.all([this.deps.durability.sendPending(), late === null ? null : this.keepAway(late, blackout.lastHost, waitMs)])
   }
 
@@ -158,19 +158,14 @@ export class Power {
 
   /** D-7. `waitMs` is the controller's documented wait, or null if it may wait without limit. @throws Violation */
   private async keepAway(id: NodeId, until: Blackout['lastHost'], waitMs: Millis | null): Promise<void> {
-    const { world, nodes, prng, options, onFault } = this.context
+    const { world, nodes, prng, onFault } = this.context
     await this.untilControllerIsActive()
     if (until === 'late') {
       await sleep(world, prng.between(0, shortWaitMs))
       onFault('late hosts', `node ${id} returns within the wait`)
       return this.start(id)
     }
-    const longWait = world.clock.after(longWaitMs, () => {
-      this.deps.checker.onWaitEnded(id)
-      this.deps.deleter.removeHolder(id)
-    })
-    // Records that are left behind would break transactions.
-    const limitMs = electionMsMax + (waitMs ?? (hasTransactions(options) ? shortWaitMs : prng.pick([shortWaitMs, longWaitMs])))
+    const limitMs = electionMsMax + (waitMs ?? prng.pick([shortWaitMs, longWaitMs]))
     const serves = await waitFor(this.context, () => this.unserved(id).length === 0, limitMs)
     checkRule(
       serves || waitMs === null,
@@ -178,7 +173,6 @@ export class Power {
       () => `after ${limitMs / 1000} s without node ${id}, these are unavailable: ${this.unserved(id).join(', ')}`,
     )
     await sleep(world, prng.between(0, 500))
-    longWait.cancel()
     if (until === 'never' && serves) {
       onFault('lost hosts', `node ${id} never returns`)
       nodes.absent.add(id)

@@ -39,8 +39,8 @@ export class SurvivalChecker {
   private holders = new Map<string, NodeId[]>()
   private acknowledged: readonly Write[] = []
   /**
-   * The records that may be set aside. Their only holder was away for longer than the controller waits. Or they are not durable, and their
-   * log cannot show its topic, or may lose the election to a log whose last epoch is corrupt.
+   * The records that may be set aside. They are not durable, and their log cannot show its topic, or may lose the election to a log whose
+   * last epoch is corrupt.
    */
   private readonly leftBehind = new Map<Write, NodeId>()
 
@@ -74,12 +74,6 @@ export class SurvivalChecker {
     this.cached.clear()
   }
 
-  /** The cluster may now elect leaders without this node. */
-  onWaitEnded(away: NodeId): void {
-    for (const write of this.acknowledged)
-      if (this.holders.get(write.id)?.every((id) => id === away) === true) this.leftBehind.set(write, away)
-  }
-
   /** @throws Violation */
   check(topic: TopicModel, read: ReadResult, isCommitted: IsCommitted, setAside: readonly SetAsideEntry[]): void {
     const { world, count } = this.context
@@ -104,7 +98,7 @@ export class SurvivalChecker {
     this.leftBehind.clear()
   }
 
-  /** The record's only holder is still away, or has returned after the wait and lists the record as set aside. */
+  /** The record's only holder is still away, or lists the record as set aside. */
   private isKeptElsewhere({ topic }: TopicModel, write: Write, setAside: readonly SetAsideEntry[]): boolean {
     const { id, offset } = write
     const holder = this.leftBehind.get(write)

@@ -94,13 +94,13 @@ export class CampaignRun {
     clients.push(...applicationsOf(options.applications).map((it) => it.name))
     this.corruption = new CorruptionTracker(this.world)
     this.nodes = new Nodes(this.world, this.networkFaults, eventLog, clients, this.corruption)
-    this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
+    this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable, options.hasAcksOne)
     const { world, networkFaults, nodes, prng, lossPolicy, corruption } = this
     this.faults = new Faults({ world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption, clients, topic })
     this.replicaChecker = new ReplicaChecker(world, corruption, [shareStateTopic, ...(this.deletesRecords ? [topic] : [])])
     this.quorumChecker = world.ensemble === null ? new QuorumChecker(world) : new EnsembleChecker(world, world.ensemble)
     this.context = { world, recorder: this.recorder, eventLog, seed: options.seed, topic, partitions: options.partitions, topicId: null }
-    this.workload = new Workload(options, this.context)
+    this.workload = new Workload(options, this.context, () => lossPolicy.acks)
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
     const pass = (ms: Millis): Promise<void> => this.pass(ms)

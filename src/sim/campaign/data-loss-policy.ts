@@ -17,6 +17,9 @@ export const minInsyncReplicas = 2
  * A second node may lose data only after the first has registered again, which removes it from every ISR and ELR, and every partition has
  * two replicas in the ISR or ELR again. That must hold in both the committed metadata and the active controller's uncommitted state. A node
  * with an offline log directory still counts as lossy, because it cannot vouch for that directory after its next start.
+ *
+ * With acks=1, a leader that is alone in its ISR acknowledges records that only its disk has. Such a leader may not lose data, and
+ * producers send acks=all while any node is suspect.
  */
 export class DataLossPolicy {
   private readonly world: ClusterWorld
@@ -24,21 +27,29 @@ export class DataLossPolicy {
   private readonly corruption: CorruptionTracker
   /** Any machines may lose power at any time, because all acknowledged records are fsynced (`flush.messages=1`). */
   readonly isUnlimited: boolean
+  private readonly hasAcksOne: boolean
   private lastLoss: { readonly id: NodeId; readonly life: NodeIncarnation | null } | null = null
   /** Nodes whose data was corrupted. They can recover without a restart. */
   private readonly corrupted = new Set<NodeId>()
 
-  constructor(world: ClusterWorld, nodes: Nodes, corruption: CorruptionTracker, durable: boolean) {
+  constructor(world: ClusterWorld, nodes: Nodes, corruption: CorruptionTracker, durable: boolean, hasAcksOne = false) {
     this.world = world
     this.nodes = nodes
     this.corruption = corruption
     this.isUnlimited = durable
+    this.hasAcksOne = hasAcksOne
+  }
+
+  /** For the next send of a producer. */
+  get acks(): 1 | -1 {
+    return this.hasAcksOne && this.suspect === null ? 1 : -1
   }
 
   /** Whether the node may lose data now. If so, it becomes the suspect node. */
   mayLoseData(id: NodeId): boolean {
     if (this.suspect !== null && this.suspect !== id) return false
     if (this.suspect === null && !(this.world.activeController() !== null && isCovered(this.world, id, null))) return false
+    if (this.hasAcksOne && this.leadsAlone(id)) return false
     this.lastLoss = { id, life: this.nodes.incarnationOf(id) }
     return true
   }
@@ -55,6 +66,10 @@ export class DataLossPolicy {
    */
   get mayLeaveOneCompleteLog(): boolean {
     return this.isUnlimited && this.suspect !== null
+  }
+
+  private leadsAlone(id: NodeId): boolean {
+    return this.world.activeController() === null || partitionsOf(this.world.image()).some((it) => it.leader === id && it.isr.length === 1)
   }
 
   private isHealed(id: NodeId, lost: NodeIncarnation | null): boolean {

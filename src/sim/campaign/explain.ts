@@ -54,13 +54,13 @@ function describeEnvironment({ latencyMs, jitterMs, pieceBytesMax, diskDelayMs, 
   )
 }
 
-function describeClients({ producers, readers, classicMembers, consumerMembers, hasAdmin }: CampaignOptions): string {
+function describeClients({ producers, readers, classicMembers, consumerMembers, hasAdmin, hasAcksOne }: CampaignOptions): string {
   const groups = [
     ...(classicMembers > 0 ? [`a group of ${classicMembers} members (classic protocol)`] : []),
     ...(consumerMembers > 0 ? [`a group of ${consumerMembers} members (consumer protocol)`] : []),
     ...(hasAdmin ? ['an operator'] : []),
   ]
-  return `The clients: ${countOf(producers, 'idempotent producer')} with acks=all, ${[countOf(readers, 'reader'), ...groups].join(', ')}.`
+  return `The clients: ${countOf(producers, 'idempotent producer')} with acks=${hasAcksOne ? '1' : 'all'}, ${[countOf(readers, 'reader'), ...groups].join(', ')}.`
 }
 
 function describeApplications(options: ApplicationOptions): string {

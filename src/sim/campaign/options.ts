@@ -47,6 +47,8 @@ export interface CampaignOptions {
   /** After the faults, one node stays down for a while and the others must make progress. */
   readonly healsInTwoSteps: boolean
   readonly producers: number
+  /** The producers send acks=1 while `DataLossPolicy` allows it, and otherwise acks=all. */
+  readonly hasAcksOne: boolean
   readonly readers: number
   readonly classicMembers: number
   readonly consumerMembers: number
@@ -89,6 +91,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     nodes,
     partitions: prng.between(1, 3),
     replicationFactor: 3,
+    hasAcksOne: seed % 2 === 1,
     latencyMs: prng.pick([0.2, 0.5, 1, 1, 3]),
     jitterMs: prng.pick([0, 0, 0.5, 2, 8]),
     pieceBytesMax: prng.pick([65_536, 65_536, 1_460, 100]),

@@ -20,7 +20,7 @@ test('replicas are compared only after a follower has reconnected over a restore
 
   network.change(placeOf(follower), placeOf(leader), { blocked: true })
   await clock.advance(3_000)
-  await produceRaw(world, leader, { topic: 't', partition: 0 }, batchOf('a'), { acks: 1 })
+  await produceRaw(world, leader, { topic: 't', partition: 0 }, batchOf('a'), { timeoutMs: 1 })
   // TCP retransmits as late as it can, almost 3 s after the link is restored.
   const fraction = t.mock.method(Prng.prototype, 'fraction', () => 0.99)
   network.restoreAll()

@@ -44,7 +44,7 @@ test('a failed fsync and a power loss may cause an unclean election against the 
 
   nodes.cutPower(follower)
   assert.equal(policy.mayLeaveOneCompleteLog, false, 'a power loss alone leaves two complete logs')
-  await produceRaw(world, second, partition, batchOf('only on the second leader'), { acks: 1 })
+  await produceRaw(world, second, partition, batchOf('only on the second leader'), { timeoutMs: 1 })
   await world.clock.advance(50)
   assert.ok(policy.mayLoseData(second))
   const { disk } = world.node(second)

@@ -17,6 +17,8 @@ export interface Load {
   readonly produceTimeoutMs: Millis
   /** Each record of an idempotent producer gets a header of this size. */
   readonly paddingBytes: number
+  /** If set, the first idempotent producer sends acks=1. Returns whether the only copy of a record that is acknowledged now may be lost. */
+  readonly mayLoseAcksOne?: (topic: string) => boolean
 }
 
 const lightLoad: Load = { idempotentProducers: 1, pauseMsMax: 450, produceTimeoutMs: 1_500, paddingBytes: 0 }
@@ -60,7 +62,9 @@ export class Writers {
   start(protocols: readonly ('old' | 'version 2')[], { commitsOffsets }: { readonly commitsOffsets: boolean }): void {
     this.isStopped = false
     const transactional = protocols.map((it, at) => this.runTransactional(it === 'version 2', commitsOffsets && at === 0))
-    const idempotent = Array.from({ length: this.load.idempotentProducers }, () => this.runIdempotent())
+    const idempotent = Array.from({ length: this.load.idempotentProducers }, (_unused, at) =>
+      this.runIdempotent(at === 0 && this.load.mayLoseAcksOne !== undefined ? 1 : -1),
+    )
     this.running = Promise.all([...idempotent, ...transactional])
   }
 
@@ -76,7 +80,7 @@ export class Writers {
     return (it) => it.state === 'committed' || (it.state === 'committing' && visible.has(it))
   }
 
-  private async runIdempotent(): Promise<void> {
+  private async runIdempotent(acks: 1 | -1): Promise<void> {
     const client = this.world.client('idempotent')
     const padding = this.load.paddingBytes === 0 ? [] : [{ key: 'padding', value: Buffer.alloc(this.load.paddingBytes, '.') }]
     while (!this.isStopped) {
@@ -84,7 +88,8 @@ export class Writers {
       const writes = this.newWrites(topic, null)
       const records = writes.map(recordOf).map((it) => ({ ...it, headers: [...(it.headers ?? []), ...padding] }))
       try {
-        this.onAcknowledged(writes, await client.produce(topic, records, { timeoutMs: this.load.produceTimeoutMs }))
+        this.onAcknowledged(writes, await client.produce(topic, records, { timeoutMs: this.load.produceTimeoutMs, acks }))
+        if (acks === 1 && this.load.mayLoseAcksOne?.(topic.topic) === true) for (const write of writes) write.mayBeLost = true
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
       }

@@ -1,6 +1,6 @@
 import { type Millis, NO_NODE, type Offset } from '../../base/units.ts'
 import { membersOf } from '../../metadata/last-isr.ts'
-import type { PartitionImage } from '../../metadata/partition-image.ts'
+import { isInIsrOrElr, needsLogComparison, type PartitionImage, RECOVERING } from '../../metadata/partition-image.ts'
 import { checkRule } from '../violation.ts'
 import type { ModelledBroker } from './modelled-broker.ts'
 import type { ModelledRecord } from './modelled-log.ts'
@@ -13,6 +13,8 @@ export const replicaWaitMs: Millis = 1_000
 export class ElectionChecker {
   /** A hidden disk fault has lost records where no log could show it, or has reached a leader. Nothing is promised afterwards. */
   isBeyondPromise = false
+  /** An operator is requesting an unclean election. */
+  isLossAccepted = false
   private committed: readonly ModelledRecord[] = []
   /** The records that a client has asked to delete, and those that a lossy election has given up. */
   private readonly deleted = new Set<number>()
@@ -42,6 +44,9 @@ export class ElectionChecker {
     // A real leader finds a record above its own epoch corrupt, and serves it to no follower. The model would replicate the flipped bit.
     if (log.hasRaisedEpoch && log.lastEpoch > after.leaderEpoch && !hasReported(leader, before)) this.isBeyondPromise = true
     if (after.lossyEpoch > before.lossyEpoch) {
+      // A clean election also counts as lossy until the previous leader's recovery has ended.
+      const isClean = isInIsrOrElr(before, leader.id) && !needsLogComparison(before)
+      if (!isClean && !this.isLossAccepted && !this.options.allowsUnclean) this.checkNobodyIsAbsent(leader, before)
       this.checkBestEffort(leader, before)
       this.committed = this.committed.slice(0, log.commonLength(this.committed))
       this.onDeleted(log.records.slice(0, log.startOffset))
@@ -67,8 +72,13 @@ export class ElectionChecker {
     const hasOriginalDisks = this.brokers.every((it) => it.hasDirectoryOf(partition))
     if (readable.length === this.brokers.length && hasOriginalDisks) return 0
     const intact = readable.filter((it) => isIntact(it, partition) && it.log.lastEpoch <= partition.leaderEpoch)
-    if (intact.length > 0 && 2 * back.length >= this.brokers.length) return 10 * replicaWaitMs
-    return null
+    if (intact.length === 0 || 2 * back.length < this.brokers.length) return null
+    return this.options.allowsUnclean || showsNoLoss(intact, readable, partition) ? 10 * replicaWaitMs : null
+  }
+
+  private checkNobodyIsAbsent(leader: ModelledBroker, before: PartitionImage): void {
+    const absent = this.brokers.find((it) => !hasReported(it, before) || !it.hasDirectoryOf(before))
+    checkRule(absent === undefined, 'D-12', () => `broker ${leader.id} leads with a possible loss, without the log of broker ${absent?.id}`)
   }
 
   /** With all logs and honest disks, even a lossy election keeps what a log has, unless a log has other records at those offsets. */
@@ -107,6 +117,13 @@ export class ElectionChecker {
     if (!bad.log.hasRaisedEpoch) return holders.length === 0
     return holders.length < 2 || !holders.some((it) => before.lastIsr.complete.includes(it.id))
   }
+}
+
+/** As the manual defines it: two intact logs, of which one is proven to be complete, and no disagreement about the last epoch. */
+function showsNoLoss(intact: readonly ModelledBroker[], readable: readonly ModelledBroker[], partition: PartitionImage): boolean {
+  if (intact.length < 2 || partition.leaderRecoveryState === RECOVERING) return false
+  const lastEpochs = new Set(readable.map((it) => it.log.lastEpoch))
+  return lastEpochs.size === 1 && intact.some((it) => partition.lastIsr.complete.includes(it.id))
 }
 
 function hasReported(broker: ModelledBroker, partition: PartitionImage): boolean {

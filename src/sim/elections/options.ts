@@ -12,6 +12,8 @@ export interface ElectionOptions {
   /** `odradek.unclean.recovery.enable` */
   readonly isRecoveryEnabled: boolean
   readonly hasKafkaBrokers: boolean
+  /** Leaders that do not run Kafka also acknowledge records below `min.insync.replicas`. */
+  readonly hasAcksOne: boolean
   /** The probability that a disk has a fault after a power loss. */
   readonly diskFaultRate: number
 }
@@ -27,5 +29,6 @@ export function drawOptions(random: Prng): ElectionOptions {
     isRecoveryEnabled: random.chance(0.9),
     hasKafkaBrokers: random.chance(0.2),
     diskFaultRate: random.pick([0, 0.15, 0.3]),
+    hasAcksOne: random.chance(0.5),
   }
 }

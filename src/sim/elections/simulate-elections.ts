@@ -10,8 +10,10 @@ import { Prng } from '../../base/prng.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import { replicaWaitKey, uncleanRecoveryKey } from '../../config/tables/unclean-recovery.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
-import { type PartitionImage, RECOVERED, RECOVERING } from '../../metadata/partition-image.ts'
+import { hasEligibleOutsideIsr, type PartitionImage, RECOVERED, RECOVERING } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { revokeEligibilityField } from '../../protocol/revoke-eligibility.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { checkRule } from '../violation.ts'
 import { ElectionChecker, replicaWaitMs } from './election-checker.ts'
 import { ModelledBroker, type Start } from './modelled-broker.ts'
@@ -53,6 +55,8 @@ class ElectionRun {
   private readonly fetched = new Map<NodeId, Offset>()
   private readonly epochsWithRecords = new Set<Epoch>()
   private nextRecordId = 0
+  /** The checker's committed records also include those that were acknowledged with acks=1 above this offset. */
+  private highWatermark: Offset = 0
 
   constructor(options: ElectionOptions, random: Prng) {
     this.options = options
@@ -155,6 +159,7 @@ class ElectionRun {
     const elected = this.brokers.find((it) => it.id === leader)
     if (elected === undefined || this.checker.isBeyondPromise) return
     this.checker.onElected(elected, before, after)
+    this.highWatermark = Math.min(this.highWatermark, this.checker.committedOffset)
   }
 
   private onLogged(event: string, message: string, fields: Parameters<Log['write']>[3] = {}): void {
@@ -200,15 +205,21 @@ class ElectionRun {
     for (const broker of this.brokers) this.fetch(broker, Infinity)
   }
 
-  /** The high watermark is the lowest end offset in the ISR, and does not advance below `min.insync.replicas`. */
+  /** The replicated offset is the lowest end offset in the ISR. Below `min.insync.replicas`, only acks=1 is acknowledged up to there. */
   private maybeCommit(leader: ModelledBroker): void {
     const { isr } = this.partition
-    if (isr.length < this.options.minIsr) return
-    const highWatermark = Math.min(...isr.map((id) => (id === leader.id ? leader.log.endOffset : (this.fetched.get(id) ?? 0))))
-    if (highWatermark <= this.checker.committedOffset) return
+    const isBelowMinimum = isr.length < this.options.minIsr
+    if (isBelowMinimum && (!this.options.hasAcksOne || leader.runsKafka)) return
+    const replicated = Math.min(...isr.map((id) => (id === leader.id ? leader.log.endOffset : (this.fetched.get(id) ?? 0))))
+    if (!isBelowMinimum) this.highWatermark = Math.max(this.highWatermark, replicated)
+    if (replicated <= this.checker.committedOffset) return
     if (this.options.isDurable) leader.log.flush()
-    this.checker.onCommitted(leader.log.records.slice(0, highWatermark))
-    this.note(`committed up to ${highWatermark}`)
+    if (isBelowMinimum && hasEligibleOutsideIsr(this.partition)) {
+      this.count('revoked eligibility')
+      this.alterIsr(leader, isr, revokeEligibilityField.write({}))
+    }
+    this.checker.onCommitted(leader.log.records.slice(0, replicated))
+    this.note(`${isBelowMinimum ? 'acknowledged' : 'committed'} up to ${replicated}`)
   }
 
   private shrinkIsr(): void {
@@ -222,10 +233,12 @@ class ElectionRun {
     this.maybeCommit(leader)
   }
 
-  private alterIsr(leader: ModelledBroker, isr: readonly NodeId[]): void {
+  private alterIsr(leader: ModelledBroker, isr: readonly NodeId[], fields: Tagged = {}): void {
     const { topicId, leaderEpoch, partitionEpoch } = this.partition
     const newIsrWithEpochs = this.brokers.filter((it) => isr.includes(it.id)).map((it) => ({ brokerId: it.id, brokerEpoch: it.epoch }))
-    const partitions = [{ partitionIndex: 0, leaderEpoch, partitionEpoch, leaderRecoveryState: RECOVERED, newIsr: [], newIsrWithEpochs }]
+    const partitions = [
+      { partitionIndex: 0, leaderEpoch, partitionEpoch, leaderRecoveryState: RECOVERED, newIsr: [], newIsrWithEpochs, ...fields },
+    ]
     const response = this.controller.call('alterPartition', {
       brokerId: leader.id,
       brokerEpoch: leader.epoch,
@@ -239,7 +252,7 @@ class ElectionRun {
   private deleteRecords(): void {
     const log = this.servingLeader()?.log
     if (log === undefined) return
-    log.startOffset = Math.max(log.startOffset, this.checker.committedOffset - this.random.below(4))
+    log.startOffset = Math.max(log.startOffset, this.highWatermark - this.random.below(4))
     this.checker.onDeleted(log.records.slice(0, log.startOffset))
     this.note(`deleted below ${log.startOffset}`)
   }
@@ -336,7 +349,9 @@ class ElectionRun {
     for (const broker of this.brokers) if (!broker.isRunning) this.start(broker)
     if (this.isElectedInTime()) return
     this.count('manual election')
+    this.checker.isLossAccepted = true
     this.controller.call('electLeaders', { electionType: 1, topicPartitions: null })
+    this.checker.isLossAccepted = false
     checkRule(this.partition.leader !== NO_NODE, 'D-11', () => 'a manual election finds no leader')
   }
 

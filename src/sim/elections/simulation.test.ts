@@ -15,8 +15,9 @@ test('elections keep the committed records, restore no deleted ones, and come in
     'dropped cache',
     'flipped epoch',
     'controller failover',
+    'revoked eligibility',
   ]
-  const elections = ['all-compared', 'log-missing', 'log-passed-over', 'unconfirmed', 'no-complete-log', 'wait-expired', 'manual election']
+  const elections = ['all-compared', 'log-missing', 'log-passed-over', 'no-complete-log', 'wait-expired', 'manual election']
   for (const event of [...faults, ...elections]) assert.ok(events.has(event), `no run included: ${event}`)
 })
 

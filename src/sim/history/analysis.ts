@@ -7,7 +7,7 @@ import type { Key, OperationId, Outcome } from './operation.ts'
  * Indexes derived from a history for the rules to use, modelled on jepsen.tests.kafka:
  *
  * - The writer and the first reader of each value.
- * - The operations that definitely took effect: those acknowledged with acks=all, and those of unknown outcome from which a record was
+ * - The operations that definitely took effect: those acknowledged with acks=1 or all, and those of unknown outcome from which a record was
  *   read. For a transaction, the reader must use read_committed.
  * - The log of each key, built from sends that took effect and from all polls. A delivered record counts even if its operation failed.
  */
@@ -59,11 +59,11 @@ export class Analysis {
 
   // --- Operations ---
 
-  /** A send acknowledged without acks=all counts as `info`, because its records may be lost. */
+  /** A send with acks=0 counts as `info`, because its records may be lost. */
   outcomeOf(op: OperationId): Outcome {
     const outcome = this.history.outcomeOf(op)
     if (outcome !== 'ok' || this.history.kindOf(op) !== 'send') return outcome
-    return this.history.declarationOf(this.history.processOf(op)).acks === 'all' ? 'ok' : 'info'
+    return this.history.declarationOf(this.history.processOf(op)).acks === '0' ? 'info' : 'ok'
   }
 
   /** The operation was acknowledged, or one of its records was read. */

@@ -84,6 +84,11 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.send('p', ['x:a@0']).send('p', ['x:b@1']).drain('d', ['x'], ['x:a@0']),
   },
   {
+    name: 'a record that was acknowledged with acks=1 is missing at the end',
+    kind: 'unseen',
+    write: (h) => h.client('p', { acks: '1' }).send('p', ['x:a@0']).send('p', ['x:b@1']).drain('d', ['x'], ['x:a@0']),
+  },
+  {
     name: 'a record that was read earlier is missing at the end',
     kind: 'unseen',
     write: (h) => h.send('p', ['x:a@0', 'x:b@1']).poll('c', ['x:a@0', 'x:b@1']).drain('d', ['x'], ['x:a@0']),

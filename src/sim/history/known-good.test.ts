@@ -148,8 +148,8 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:b@1']),
   },
   {
-    name: 'a record acknowledged with acks=1 may be lost',
-    write: (h) => h.client('p', { acks: '1' }).send('p', ['x:a@0']).send('q', ['x:b@0']).drain('d', ['x'], ['x:b@0']),
+    name: 'a record sent with acks=0 may be lost',
+    write: (h) => h.client('p', { acks: '0' }).send('p', ['x:a@0']).send('q', ['x:b@0']).drain('d', ['x'], ['x:b@0']),
   },
   {
     name: 'a drain may miss failed sends, sends of unknown outcome, and records acknowledged after it began',

@@ -112,7 +112,7 @@ export interface ClientDeclaration {
   readonly isIdempotent: boolean
   /** `max.in.flight.requests.per.connection`. Default: 5. */
   readonly inFlightMax: number
-  /** `acks`. Default: all. With any other value, acknowledged records may be lost. */
+  /** `acks`. Default: all. With 0, the records of a successful send may be lost. */
   readonly acks: 'all' | '1' | '0'
   /** `auto.offset.reset`. Default: earliest. With `latest`, the reads of the process prove nothing about earlier records. */
   readonly startsAt: 'earliest' | 'latest'

@@ -26,7 +26,7 @@ export interface PlannedWorkOptions {
   readonly replicationFactor: number
   readonly minIsr: number
   readonly isDurable: boolean
-  /** Between brokers. Clients are closer, so the leader always has acknowledged records that its followers lack. */
+  /** Between brokers. Clients are closer, so the leader always has records that its followers lack. */
   readonly replicationDelayMs: Millis
   /** Small fetches make a short backlog last. */
   readonly fetchBytes: number

@@ -86,7 +86,7 @@ export class WrittenCluster {
     for (const writer of this.writers) writer.stop()
     await Promise.all(this.running)
     await this.untilInSync()
-    // The followers fetch the last records with acks=1.
+    // The followers learn the last high watermark.
     await sleep(this.world, 2_000)
   }
 }

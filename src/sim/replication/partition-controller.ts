@@ -15,6 +15,7 @@ import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { revokeEligibilityField } from '../../protocol/revoke-eligibility.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { IsrResponse, PartitionEffect } from '../../broker/replication/partition-replica.ts'
 
@@ -123,13 +124,27 @@ export class PartitionController {
   alterPartition(from: NodeId, brokerEpoch: number, proposal: Proposal): IsrResponse {
     const { leaderEpoch, partitionEpoch, leaderRecoveryState } = proposal
     const newIsrWithEpochs = proposal.isr.map((member) => ({ ...member }))
-    const requested = { partitionIndex: 0, leaderEpoch, partitionEpoch, leaderRecoveryState, newIsr: [], newIsrWithEpochs }
+    const requested = {
+      partitionIndex: 0,
+      leaderEpoch,
+      partitionEpoch,
+      leaderRecoveryState,
+      newIsr: [],
+      newIsrWithEpochs,
+      ...(proposal.revokesEligibility && revokeEligibilityField.write({})),
+    }
     const topics = [{ topicId: this.partition.topicId, partitions: [requested] }]
     const response = this.call('alterPartition', { brokerId: from, brokerEpoch, topics })
     const result = response.topics[0]?.partitions[0]
     const error = result?.errorCode ?? response.errorCode
     if (result !== undefined && error === ErrorCode.NONE)
-      return { error, isr: result.isr ?? [], leaderEpoch: result.leaderEpoch ?? -1, partitionEpoch: result.partitionEpoch ?? -1 }
+      return {
+        error,
+        isr: result.isr ?? [],
+        leaderEpoch: result.leaderEpoch ?? -1,
+        partitionEpoch: result.partitionEpoch ?? -1,
+        isRevoked: revokeEligibilityField.isIn(result),
+      }
     const refusal = Object.values(ErrorCode).find((code) => code === error)
     assert(refusal !== undefined && refusal !== ErrorCode.NONE, `unknown error code ${error}`)
     return { error: refusal }

@@ -18,6 +18,8 @@ export class ReplicationChecker {
   /** For each offset that any leader's high watermark has reached: the chain hash of the log up to that offset. */
   private readonly committed: number[] = [0]
   private readonly acked = new Map<Offset, number>()
+  /** The end of the records that were acknowledged with acks=1, which may not be committed yet, and the chain hash up to there. */
+  private acksOne = { end: 0, chain: 0 }
   private readonly writers = new Map<number, string>()
   private readonly chains = new Map<string, number>()
   private readonly highWatermarks = new Map<string, Offset>()
@@ -69,6 +71,8 @@ export class ReplicationChecker {
       if (broker.isDamaged || !(isr.includes(id) || elr.includes(id))) continue
       const holds = log.end >= this.committedEnd && log.chainAt(this.committedEnd) === this.committed[this.committedEnd]
       assert(holds, `REP-1, REP-2: broker ${id} may be elected but lacks committed records`)
+      const holdsAcksOne = log.end >= this.acksOne.end && log.chainAt(this.acksOne.end) === this.acksOne.chain
+      assert(holdsAcksOne, `REP-18: broker ${id} may be elected but lacks records that were acknowledged with acks=1`)
     }
   }
 
@@ -101,10 +105,15 @@ export class ReplicationChecker {
     assert(broker.log.end >= highWatermark, `REP-9: broker ${broker.id} truncates its log below its high watermark ${highWatermark}`)
   }
 
-  acknowledged(broker: SimulatedBroker, offset: Offset, value: number): void {
-    assert(broker.machine.isr.length >= this.effectiveMinIsr, 'REP-10: acknowledged by fewer than min.insync.replicas')
-    assert(offset < this.committedEnd && broker.log.entries[offset]?.value === value, 'REP-1: acknowledged but not committed')
+  acknowledged({ machine, log }: SimulatedBroker, offset: Offset, value: number, acks: number): void {
+    assert(log.entries[offset]?.value === value, 'REP-1: acknowledged but not in the log')
     this.acked.set(offset, value)
+    if (acks === 1) {
+      if (offset >= this.acksOne.end) this.acksOne = { end: offset + 1, chain: log.chainAt(offset + 1) }
+      return
+    }
+    assert(machine.isr.length >= this.effectiveMinIsr, 'REP-10: acknowledged by fewer than min.insync.replicas')
+    assert(offset < this.committedEnd, 'REP-1: acknowledged but not committed')
   }
 
   /** A produce with acks=all is about to be appended. */

@@ -30,6 +30,8 @@ export interface ReplicationOptions extends BrokerOptions {
   readonly moves: number
   readonly linkFaults: number
   readonly produceEveryMs: Millis
+  /** Each produce draws from these. Without acks=1, eligible leader replicas stay eligible. */
+  readonly acks: readonly number[]
 }
 
 /** Each fault family is off in a third of the seeds, because a fault that is always on can hide the effects of others. */
@@ -54,6 +56,11 @@ function drawOptions(prng: Prng): ReplicationOptions {
     fetchWaitMs: prng.pick([20, 100]),
     sessionSlots: prng.pick([0, 0, 1, 10]),
     batch: prng.pick([1, 3, 100]),
+    acks: prng.pick([
+      [-1, -1, 0],
+      [-1, -1, -1, -1, 0, 1],
+      [-1, 1],
+    ]),
   }
 }
 
@@ -65,7 +72,10 @@ class Simulation implements BrokerWorld {
   private readonly brokers: readonly SimulatedBroker[]
   private readonly queue = new EventQueue()
   private readonly blockedLinks = new Set<string>()
-  private readonly produces = new Map<number, { readonly broker: SimulatedBroker; readonly incarnation: number; readonly offset: Offset }>()
+  private readonly produces = new Map<
+    number,
+    { readonly broker: SimulatedBroker; readonly incarnation: number; readonly offset: Offset; readonly acks: number }
+  >()
   private published: number
   private values = 0
   private isHealed = false
@@ -146,7 +156,7 @@ class Simulation implements BrokerWorld {
     const produce = this.produces.get(effect.ticket)
     assert(produce?.broker === broker, 'P-4: a produce got two responses, or was never sent')
     this.produces.delete(effect.ticket)
-    if (effect.error === ErrorCode.NONE) this.checker.acknowledged(broker, produce.offset, effect.ticket)
+    if (effect.error === ErrorCode.NONE) this.checker.acknowledged(broker, produce.offset, effect.ticket, produce.acks)
   }
 
   onAppend(broker: SimulatedBroker, asLeader: boolean): void {
@@ -207,7 +217,7 @@ class Simulation implements BrokerWorld {
     const target = this.prng.chance(0.8) ? this.controller.image.leader : this.prng.between(1, this.options.brokers)
     if (target < 1 || this.now >= quietFrom) return
     const broker = this.broker(target)
-    const acks = this.prng.chance(0.7) ? -1 : 1
+    const acks = this.prng.pick(this.options.acks)
     const epoch = this.prng.chance(0.5) ? -1 : broker.machine.leaderEpoch
     this.after(broker, this.delay(), () => this.produce(broker, acks, epoch))
   }
@@ -218,9 +228,9 @@ class Simulation implements BrokerWorld {
     this.values += 1
     const value = this.values
     const offset = broker.produce(value)
-    if (acks !== -1) return
-    this.produces.set(value, { broker, incarnation: broker.incarnation, offset })
-    broker.input({ type: 'produce', ticket: value, lastOffset: offset, deadline: this.now + 500 })
+    if (acks === 0) return
+    this.produces.set(value, { broker, incarnation: broker.incarnation, offset, acks })
+    broker.input({ type: acks === 1 ? 'acknowledge' : 'produce', ticket: value, lastOffset: offset, deadline: this.now + 500 })
   }
 
   /** Background tasks of the brokers and the controller: heartbeats, session expiry and flushes. */

@@ -114,7 +114,12 @@ export class SimulatedBroker {
     const { leader, leaderEpoch, partitionEpoch, isr } = image
     const position = { logEndOffset: this.log.end, logStartOffset: 0, storedHighWatermark: this.storedHighWatermark }
     const replicas = [...image.brokers.keys()]
-    const more = { leaderRecoveryState: 0, addingReplicas: [], removingReplicas: [], minInsyncReplicas: this.world.options.minIsr } as const
+    const more = {
+      leaderRecoveryState: 0,
+      addingReplicas: [],
+      hasEligibleOutsideIsr: image.elr.length > 0,
+      minInsyncReplicas: this.world.options.minIsr,
+    } as const
     this.input({ type: 'assigned', assignment: { topicId, replicas, isr, leader, leaderEpoch, partitionEpoch, ...more, ...position } })
     this.input({ type: 'brokersChanged' })
   }
@@ -169,7 +174,6 @@ export class SimulatedBroker {
       isEligibleForIsr: (id, brokerEpoch) => this.isEligibleForIsr(id, brokerEpoch),
       brokerEpoch: (id) => (id === this.id ? this.brokerEpoch : (this.image.brokers.get(id)?.brokerEpoch ?? -1)),
       isExcluded: () => false,
-      isLeaving: () => false,
       isKafka: () => false,
     }
     return new PartitionReplica({ brokerId: this.id, brokers, replicaLagTimeMaxMs, isrRetryBackoffMs: 50 })

@@ -202,7 +202,7 @@ export class ClusterAdmin {
     this.connection = null
   }
 
-  /** Without this wait, a record that was just acknowledged with acks=1 would be missing from some runs of a test. */
+  /** Without this wait, a record that was just appended with acks=0 would be missing from some runs of a test. */
   private async awaitReplication(at: TopicPartition): Promise<void> {
     const hosted = await this.deadline.until(() => new ClusterView(this.host).leaderReplica(at))
     const { replica, log } = hosted

@@ -44,7 +44,7 @@ const interfaces = {
 const removed = {
   'configuration keys': ['broker odradek.durability.default', 'broker odradek.kafkajs.producer.guard.enable'],
   'metrics and labels': ['counter odradek_kafkajs_alias_responses_total'],
-  'log events': ['disk-block-size-unknown', 'transactions-unavailable', 'durability-default-stored'],
+  'log events': ['shutdown-unreplicated', 'disk-block-size-unknown', 'transactions-unavailable', 'durability-default-stored'],
 }
 
 for (const [what, namesOf] of Object.entries(interfaces))

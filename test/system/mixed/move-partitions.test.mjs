@@ -215,8 +215,9 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
     await until('the follower is paused', () => /^State:\sT/m.test(readFileSync(`/proc/${cluster.node(follower).pid}/status`, 'utf8')))
     for (const value of ['maybe copied', 'truncated'].map((text) => text.padEnd(0.75 * mebibyte))) {
       const topicData = [{ name: 'queue', partitionData: [{ index: 0, records: batchOf([{ value: Buffer.from(value) }]) }] }]
-      const { responses } = await ask(cluster.node(leader).port, 'produce', 11, { transactionalId: null, acks: 1, timeoutMs, topicData })
-      assert.equal(responses[0].partitionResponses[0].errorCode, 0)
+      const request = { transactionalId: null, acks: -1, timeoutMs: 1, topicData }
+      const { responses } = await ask(cluster.node(leader).port, 'produce', 11, request)
+      assert.equal(responses[0].partitionResponses[0].errorCode, 7, 'REQUEST_TIMED_OUT: appended, but not replicated')
     }
   }
 

@@ -113,8 +113,8 @@ const ordinaryWorkRatio = 16
 /**
  * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large or slow requests and
  * for the first batch of a transaction in a partition, which waits for the transaction coordinator (`TransactionalAppends`). With
- * acks=all, the response waits for all in-sync replicas. If the topic sets `flush.messages`, it also waits for the fsync: on the leader
- * with acks=1, and on every in-sync replica with acks=all.
+ * acks=1 or acks=all, the response waits for all in-sync replicas, and for their fsyncs if the topic sets `flush.messages`. Only acks=all
+ * also needs `min.insync.replicas` of them.
  */
 export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
   const queues = deps.appendQueues
@@ -458,13 +458,10 @@ class ProduceOperation implements BatchSource {
     })
   }
 
-  /**
-   * The flush that `flush.messages` requires has no timeout, as in Kafka, where it is part of the append. A wait for the followers ends
-   * after half of the request's timeout, because clients give up when all of it has passed.
-   */
+  /** The leader's own flush has no timeout, as in Kafka, where it is part of the append. */
   private awaitLeaderAck(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
     this.unfinished += 1
-    partition.awaitLeaderAck(lastOffset, this.deadline - Math.max(0, this.request.timeoutMs) / 2, (error) => {
+    partition.awaitLeaderAck(lastOffset, this.deadline, (error) => {
       setResult(error === ErrorCode.NONE ? result : this.refusedWithHint(partition, error))
       this.oneFinished()
     })

@@ -8,9 +8,11 @@ import { reassign } from '../../../admin/rebalance/reassignments.ts'
 import { listSetAside } from '../../../admin/set-aside/list.ts'
 import { createTopic } from '../../../admin/topic-changes.ts'
 import type { NodeId } from '../../../base/units.ts'
+import { longMax } from '../../../config/config-key.ts'
 import { bootstrapRecords } from '../../../metadata/bootstrap-records.ts'
 import { writeBootstrap } from '../../../metadata/quorum/bootstrap.ts'
 import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { ask, batchOf, produceRaw, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../../sim/disk-image.ts'
@@ -35,7 +37,7 @@ async function setUp({ quorum = 'kraft', metadataVersion, nodes = 3, isDurable =
     'min.insync.replicas': String(Math.min(2, nodes)),
     'odradek.unclean.recovery.wait.ms': String(waitMs),
     'metadata.log.max.record.bytes.between.snapshots': '1024',
-    ...(isDurable && { [flushKey]: '1' }),
+    [flushKey]: isDurable ? '1' : longMax,
   }
   const world = new ClusterWorld(nodes, 3, properties, { quorum })
   const ids = world.brokerIds
@@ -48,8 +50,12 @@ async function setUp({ quorum = 'kraft', metadataVersion, nodes = 3, isDurable =
   const cluster = {
     world,
     admin,
-    write: async (value: string, acks: -1 | 1 = -1) =>
-      assert.equal((await produceRaw(world, world.leaderOf('t', 0), at, batchOf(value), { acks })).errorCode, 0),
+    write: async (value: string) => assert.equal((await produceRaw(world, world.leaderOf('t', 0), at, batchOf(value))).errorCode, 0),
+    /** The followers must be frozen. The leader fsyncs the record, and does not acknowledge it. */
+    async writeToLeaderOnly(value: string): Promise<void> {
+      const { errorCode } = await produceRaw(world, world.leaderOf('t', 0), at, batchOf(value), { timeoutMs: 20 })
+      assert.equal(errorCode, ErrorCode.REQUEST_TIMED_OUT)
+    },
     cutPower: () => ids.forEach((id) => world.kill(id, true)),
     texts: (id: NodeId) => textsOf(world.recordsOf(id, 't', 0)).join(''),
     logOf: (id: NodeId) => [...(world.node(id).incarnation?.broker.partitions ?? [])][0]?.log,
@@ -120,7 +126,7 @@ for (const [name, options] of Object.entries(variants)) {
     const cluster = await setUp(options)
     const { world } = cluster
     for (const id of [2, 3]) world.freeze(id)
-    await cluster.write('x', 1)
+    await cluster.writeToLeaderOnly('x')
     cluster.cutPower()
     for (const id of [2, 3]) world.start(id)
     await world.until(() => [2, 3].every((id) => world.node(id).incarnation?.started === true) && world.leaderOf('t', 0) < 0, 30_000)
@@ -184,7 +190,7 @@ test('a longer log that missed a DeleteRecords does not bring the records back',
   const { world } = cluster
   await cluster.write('b')
   for (const id of [2, 3]) world.freeze(id)
-  await cluster.write('x', 1)
+  await cluster.writeToLeaderOnly('x')
   cluster.cutPower()
   await cluster.start(2, 3)
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }]

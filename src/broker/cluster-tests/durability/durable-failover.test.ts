@@ -28,7 +28,7 @@ test('a deposed leader truncates its durable, uncommitted records without an fsy
   const deposed = world.leaderOf('t', 0)
   const others = [1, 2, 3].filter((it) => it !== deposed)
   for (const id of others) world.kill(id)
-  for (let i = 0; i < 3; i++) await produceRaw(world, deposed, { topic: 't', partition: 0 }, batchOf('uncommitted'), { acks: 1 })
+  for (let i = 0; i < 3; i++) await produceRaw(world, deposed, { topic: 't', partition: 0 }, batchOf('uncommitted'), { timeoutMs: 1 })
   await world.clock.advance(150)
   assert.equal(world.recordsOf(deposed, 't', 0).length, 6)
   world.kill(deposed)

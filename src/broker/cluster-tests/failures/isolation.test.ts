@@ -230,9 +230,9 @@ test('a pause of one node, or a short pause of the others, isolates no broker', 
   assert.deepEqual(isolations(), [])
 })
 
-test('with odradek.isolation.detection.enable=false, an isolated leader accepts acks=1', async () => {
+test('with odradek.isolation.detection.enable=false, an isolated leader appends a record, which then times out', async () => {
   const { world, victim, at, cutOff } = await cluster({ properties: { 'odradek.isolation.detection.enable': 'false' } })
   cutOff(victim)
   await world.clock.advance(4_000)
-  assert.equal((await produceRaw(world, victim, at, batchOf('b'), { acks: 1 })).errorCode, ErrorCode.NONE)
+  assert.equal((await produceRaw(world, victim, at, batchOf('b'), { acks: 1 })).errorCode, ErrorCode.REQUEST_TIMED_OUT)
 })

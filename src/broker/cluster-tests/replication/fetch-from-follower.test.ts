@@ -76,7 +76,7 @@ test('a follower serves nothing beyond its high watermark', async () => {
   const { world, leader, follower, other, fetch } = await cluster(4)
   pauseFetching(world, other, true)
   await world.clock.advance(600)
-  await produceRaw(world, leader, at, batchOf('b'), { acks: 1 })
+  await produceRaw(world, leader, at, batchOf('b'), { timeoutMs: 1 })
   await world.until(() => world.recordsOf(follower, 't', 0).length === 2, 1_000)
   assert.deepEqual(textsOf((await fetch(follower, 0)).records), ['a'])
   for (const offset of [1, 2]) {
@@ -129,7 +129,7 @@ test('a follower that leaves the ISR sends its waiting consumers back to the lea
   pauseFetching(world, follower, true)
   await world.clock.advance(600)
   const waiting = poll({ maxWaitMs: 8_000, sessionId, sessionEpoch: 1 }, [])
-  await produceRaw(world, leader, at, batchOf('b'), { acks: 1 })
+  await produceRaw(world, leader, at, batchOf('b'), { timeoutMs: 1 })
   const refused = (await world.run(waiting, 3_000)).responses[0]?.partitions[0]
   assert.deepEqual([refused?.errorCode, refused?.currentLeader.leaderId], [ErrorCode.NOT_LEADER_OR_FOLLOWER, leader])
   assert.deepEqual(textsOf((await fetch(leader, 1, { maxWaitMs: 1_000 })).records), ['b'])

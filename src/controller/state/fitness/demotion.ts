@@ -1,5 +1,4 @@
-import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
-import { kafkaSessionTimes } from '../../../config/session-times.ts'
+import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../../metadata/record-types.ts'
@@ -26,15 +25,6 @@ export function* demote(state: ControllerState, broker: NodeId): Changes {
     if (leader !== partition.leader) gained.set(leader, (gained.get(leader) ?? 0) + 1)
     yield draft
   }
-}
-
-/**
- * The time from the end of a demotion to the broker's elections. A leader's acks=1 waits for the broker only once a heartbeat response has
- * reported that end. A broker that has left the ISRs needs no delay, because a leader adds it only with every acknowledged record.
- */
-export function returnDelayMs(state: ControllerState, broker: NodeId): Millis {
-  const hasStayedInIsr = [...awaitingLeader(state, broker)].some(({ partition }) => partition.isr.includes(broker))
-  return hasStayedInIsr ? 2 * kafkaSessionTimes.heartbeatIntervalMs : 0
 }
 
 /** Elects the broker wherever it is the preferred replica and in the ISR. */

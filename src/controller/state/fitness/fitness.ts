@@ -14,7 +14,7 @@ import { electionsPerRoundMax } from '../settings.ts'
 import { clusterSetting, type ControllerState, type RecordBatch } from '../state.ts'
 import { avoidBrokenLinks } from './avoid-broken-links.ts'
 import { BrokenLinks } from './broken-links.ts'
-import { awaitingLeader, type Changes, demote, restoreLeaderships, returnDelayMs } from './demotion.ts'
+import { awaitingLeader, type Changes, demote, restoreLeaderships } from './demotion.ts'
 import { LateBrokers } from './late-brokers.ts'
 import { SlowBrokers } from './slow-brokers.ts'
 import { Stalls } from './stalls.ts'
@@ -60,8 +60,7 @@ export class Fitness {
   private readonly slow: SlowBrokers
   private readonly late: LateBrokers
   private demoted: NodeId = NO_NODE
-  /** The time from which each returning broker may lead again. */
-  private readonly returning = new Map<NodeId, Millis>()
+  private readonly returning = new Set<NodeId>()
   /** The epochs of the brokers whose heartbeats show that they know of demotion. */
   private readonly reporters = new Map<NodeId, number>()
   private adoptsUntil: Millis = -Infinity
@@ -115,7 +114,7 @@ export class Fitness {
     // A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links.
     if (request.currentMetadataOffset >= 0) this.links.onHeartbeat(now, request.brokerId, this.credibleUnreachable(request))
     this.slow.forgetSilent(now)
-    this.updateStates(now)
+    this.updateStates()
     const hasWork = this.demoted !== NO_NODE || this.returning.size > 0 || this.links.affected().length > 0
     if (!hasWork) this.lastRound.inputs = ''
     else if (this.roundInputs(now) !== this.lastRound.inputs)
@@ -129,7 +128,7 @@ export class Fitness {
   /** One decision must not change a partition twice, so a round ends with the first step that changes anything. */
   runRound(now: Millis, out: RecordBatch): void {
     const state = this.state()
-    for (const id of this.returning.keys()) if (awaitingLeader(state, id).next().done === true) this.returning.delete(id)
+    for (const id of this.returning) if (awaitingLeader(state, id).next().done === true) this.returning.delete(id)
     const steps: readonly Changes[] = [
       avoidBrokenLinks(state),
       ...(this.demoted === NO_NODE ? [] : [demote(state, this.demoted)]),
@@ -153,8 +152,7 @@ export class Fitness {
   }
 
   private readyToLead(now: Millis): readonly NodeId[] {
-    const due = [...this.returning].filter(([, from]) => from <= now).map(([id]) => id)
-    return due.filter((id) => !this.isExcluded(id) && this.links.isQuiet(now, id))
+    return [...this.returning].filter((id) => !this.isExcluded(id) && this.links.isQuiet(now, id))
   }
 
   /** Returns whether the broker should keep reporting. */
@@ -185,12 +183,12 @@ export class Fitness {
     return this.links.impaired().every((id) => this.isExcluded(id))
   }
 
-  private updateStates(now: Millis): void {
+  private updateStates(): void {
     const before = this.degradations
     const slow = this.slow.degradations
     const demoted = slow.find((it) => it.outcome === 'demoted')?.broker ?? NO_NODE
     if (this.demoted !== NO_NODE && this.demoted !== demoted && this.state().settings.leaderRebalanceEnable)
-      this.returning.set(this.demoted, now + returnDelayMs(this.state(), this.demoted))
+      this.returning.add(this.demoted)
     this.demoted = demoted
     const all = [...slow, ...this.stalls.degradations(), ...this.links.degradations()]
     this.degradations = all.filter((it) => it === all.find(({ broker }) => broker === it.broker))

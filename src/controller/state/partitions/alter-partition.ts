@@ -7,6 +7,8 @@ import type { RecordDraft } from '../../../metadata/record-types.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
 import { minIsrField } from '../../../protocol/min-isr-field.ts'
+import { revokeEligibilityField } from '../../../protocol/revoke-eligibility.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { connectedIsr } from '../fitness/avoid-broken-links.ts'
@@ -29,6 +31,7 @@ interface Member {
  *
  * As an extension, any replica may remove itself, and only itself, from the ISR if a remaining member can lead. Kafka returns
  * INVALID_REQUEST. This lets a broker with a full or stalled disk give up individual partitions without being fenced.
+ * A leader may also revoke the eligibility of the replicas outside the ISR (`revokeEligibilityField`).
  */
 export function alterPartition(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
@@ -74,6 +77,7 @@ function alterOne(
   const target = {
     isr: isr.map((member) => member.brokerId),
     leaderRecoveryState: requested.leaderRecoveryState,
+    revokesEligibility: leader === partition.leader && revokeEligibilityField.isIn(requested),
     election: uncleanElectionAllowed(state, topic) ? ('unclean' as const) : ('online' as const),
   }
   const cluster = changeContext(state, topic, partition)
@@ -94,8 +98,13 @@ function alterOne(
     isr: after.isr,
     leaderRecoveryState: after.leaderRecoveryState,
     partitionEpoch: after.partitionEpoch,
-    ...(after.eligibleLeaderReplicas.length + after.lastIsr.complete.length > 0 && minIsrField.write({ minIsr: cluster.minIsr })),
+    ...privateFieldsOf(after, cluster.minIsr, target.revokesEligibility),
   }
+}
+
+function privateFieldsOf({ eligibleLeaderReplicas, lastIsr }: PartitionImage, minIsr: number, isRevoked: boolean): Tagged {
+  const fields = isRevoked ? revokeEligibilityField.write({}) : {}
+  return eligibleLeaderReplicas.length + lastIsr.complete.length > 0 ? minIsrField.write({ minIsr }, fields) : fields
 }
 
 /** Whether `avoidBrokenLinks` would undo the whole expansion. A follower with a broken link may still fetch over an old connection. */

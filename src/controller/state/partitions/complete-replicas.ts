@@ -7,7 +7,10 @@
 //   last known ELR   Had every committed record, and may have lost some. It only ranks the replicas for an unclean election.
 //   `LastIsr`        For durable partitions. Like the ELR, but it outlasts a power loss. Only a comparison of the logs relies on it.
 //
-// Promise: a replica in the ELR or in `LastIsr.complete` has every committed record, if each loss of data is reported in `lossy`.
+// A leader accepts acks=1 below the minimum too, and first revokes the eligibility of the replicas outside its ISR. They then move from
+// the ELR to the last known ELR, and from `LastIsr.complete` to `LastIsr.presumed`, where they can still confirm the leader's log.
+//
+// Promise: a replica in the ELR or in `LastIsr.complete` has every acknowledged record, if each loss of data is reported in `lossy`.
 import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import { type LastIsr, noLastIsr } from '../../../metadata/last-isr.ts'
 import { hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts'
@@ -34,7 +37,7 @@ export function eligibleReplicas(
   target: PartitionTarget,
   context: ChangeContext,
 ): readonly NodeId[] {
-  if (!context.elrEnabled || canCommit(isr, replicas, context.minIsr)) return []
+  if (!context.elrEnabled || canCommit(isr, replicas, context.minIsr) || target.revokesEligibility === true) return []
   // An ISR that is in doubt, from the time before ELR was enabled, proves nothing.
   if (needsLogComparison(partition)) return []
   const wereComplete = distinct([...partition.eligibleLeaderReplicas, ...partition.isr])
@@ -63,14 +66,15 @@ function formerlyComplete(
   partition: PartitionImage,
   { leader, isr, elr, replicas }: Leadership,
   // Stryker disable next-line ArrayDeclaration: the mutant's element is no broker
-  { lossy = [], restarted = NO_NODE }: PartitionTarget,
+  { lossy = [], restarted = NO_NODE, revokesEligibility = false }: PartitionTarget,
   context: ChangeContext,
 ): readonly NodeId[] {
   const wasComplete = (id: NodeId): boolean => isInIsrOrElr(partition, id)
   const isStalled = leader !== NO_NODE && !isEitherRunning(leader, partition.leader, context)
   if (canCommit(isr, replicas, context.minIsr) && !isStalled) return []
   const leaving = (isStalled ? [...lossy, restarted] : lossy).filter(wasComplete)
-  const listed = [...partition.lastKnownElr, ...leaving]
+  const revoked = revokesEligibility ? partition.eligibleLeaderReplicas : []
+  const listed = [...revoked, ...partition.lastKnownElr, ...leaving]
   if (leader !== NO_NODE) return distinct(listed).filter((id) => !isr.includes(id) && !elr.includes(id))
   // The last known leader comes first, even if it is still eligible.
   return distinct([partition.leader, ...listed]).filter((id) => id !== NO_NODE && !isr.includes(id))
@@ -108,10 +112,14 @@ export function lastInSync(
     if (!isProven && !earlier.presumed.includes(id)) continue
     // A replica that has lost nothing is as good as one whose disk shows that it fsynced.
     if (losesData(target, id) && target.isFlushed !== true) continue
-    if (isProven) complete.push(id)
+    if (isProven && !isRevoked(target, id)) complete.push(id)
     else presumed.push(id)
   }
   return { ...noLastIsr, complete, presumed }
+}
+
+function isRevoked({ revokesEligibility, isr }: PartitionTarget, replica: NodeId): boolean {
+  return revokesEligibility === true && isr?.includes(replica) !== true
 }
 
 function isCommitting({ leader, isr, replicas }: Pick<Leadership, 'leader' | 'isr' | 'replicas'>, { minIsr }: ChangeContext): boolean {

@@ -68,8 +68,6 @@ function electOne(state: ControllerState, kind: Kind, name: string, partitionId:
 function elect(state: ControllerState, topic: TopicImage, partitionId: number, kind: Kind | 'unclean', out: RecordBatch): Outcome {
   const partition = topic.partitions[partitionId]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
-  if (kind === 'preferred' && state.transfers.awaitsLeaderOf(partition))
-    return refused('PREFERRED_LEADER_NOT_AVAILABLE', 'The followers are still fetching the last records of the current leader. Try again.')
   const comparison = kind === 'any' ? comparisonOf(state, topic, partition) : null
   if (comparison !== null && !awaitsActiveReplica(state, partition)) {
     electByLogs(state, topic, partition, comparison, out)

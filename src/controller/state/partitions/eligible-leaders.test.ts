@@ -319,12 +319,14 @@ test('if a new partition starts below min ISR, its other replicas are in the ELR
   assert.equal(formatPartition(controller.partition('t')), '3/2 [3] {2} (2,1,3)')
 })
 
-test('without ELR, the last ISR member stays in the ISR and leads again as RECOVERING after an unclean restart', () => {
+test('without ELR, the last ISR member stays in the ISR after an unclean restart, and leads again only by an unclean election', () => {
   const controller = cluster({ elr: false })
   dies(controller, 1, 2)
   returnsAfterPowerLoss(controller, 3)
   assert.deepEqual([controller.partition('t').isr, lastKnown(controller)], [[3], [3]])
   waitForReport(controller, 3)
+  assert.equal(formatPartition(controller.partition('t')), '-1/3 [3] (1,2,3)')
+  controller.call('electLeaders', { electionType: 1, topicPartitions: null })
   assert.equal(formatPartition(controller.partition('t')), '3/4 [3] (1,2,3)')
   assert.equal(controller.partition('t').leaderRecoveryState, 1)
 })

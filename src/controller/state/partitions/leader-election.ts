@@ -4,7 +4,7 @@
 // the partition waits. Records are put at risk only by an unclean election, which needs one of these:
 //  - the request of an operator or of the topic's config;
 //  - a comparison of the logs;
-//  - a sole replica, or without ELR the last ISR member, that is back after a possible loss while no comparison is to come.
+//  - a sole replica that is back after a possible loss while no comparison is to come.
 // Kafka also elects the last known leader automatically (PartitionChangeBuilder.canElectLastKnownLeader). This file does not (REP-11).
 import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import { type LastIsr, membersOf } from '../../../metadata/last-isr.ts'
@@ -50,7 +50,7 @@ export type Situation =
   // Unclean elections
   /** The logs have been compared. The caller says whether the comparison has shown that nothing is lost. */
   | 'most-complete-log'
-  /** Without ELR, the last ISR member is back after a possible loss. */
+  /** Without ELR, the last ISR member is back after a possible loss, and an operator or the topic's config accepts that. */
   | 'last-isr-member'
   /** The only replica is back after a possible loss. There is no other one to wait for. */
   | 'sole-replica'
@@ -99,9 +99,10 @@ function electInDoubt(facts: ElectionFacts, cluster: Cluster): Elected {
   // Logs that a durable partition lists as complete are compared whatever the cluster's setting is.
   const willCompare = cluster.comparesLogs() || facts.lastIsr().complete.length > 0
   if (willCompare && election !== 'any') return awaitsLogComparison
+  // Another replica may have the records that the last ISR member has lost.
+  if (election === 'online') return electSoleReplica(facts, cluster)
   const lastMember = cluster.chooseLeader(availableCandidates(facts, cluster))
-  if (lastMember !== undefined) return { situation: 'last-isr-member', leader: lastMember }
-  return election === 'online' ? electSoleReplica(facts, cluster) : electOutOfSync(facts, cluster)
+  return lastMember === undefined ? electOutOfSync(facts, cluster) : { situation: 'last-isr-member', leader: lastMember }
 }
 
 function electSoleReplica(facts: ElectionFacts, cluster: Cluster): Elected {

@@ -12,7 +12,8 @@ const roundIntervalMs: Millis = 500
  *
  *  1. A round changes only leaders. The new leader is an active ISR member that is not in maintenance.
  *  2. Rounds run only while a broker in maintenance is a leader.
- *  3. A broker keeps its leaderships while it reports that a transfer could lose records with acks=1.
+ *  3. A broker of release 0.8.0 keeps its leaderships while it reports that a transfer could lose records with acks=1. Only a heartbeat
+ *     shows whether a broker is one.
  */
 export class MaintenanceDrain {
   nextRoundAt: Millis = NEVER

@@ -22,8 +22,6 @@ type Cluster = Pick<ChangeContext, 'hostOf' | 'minIsr'>
 export type Progress =
   /** The ISR may lack records that a removing replica has. Its member may have lost data, or a comparison of logs is replacing it. */
   | 'isr-in-doubt'
-  /** The leader is to be removed, and may have acks=1 records that the ISR lacks. */
-  | 'awaits-leader'
   /** An adding replica is not in sync. */
   | 'copying'
   /** Too few of the replicas that stay are in sync. */
@@ -56,7 +54,6 @@ function requestedAssignment(partition: PartitionImage, target: PartitionTarget)
 
 export function progressOf(ongoing: Assignment, partition: PartitionImage, target: PartitionTarget, { minIsr }: Cluster): Progress {
   if (needsLogComparison(partition) || target.mostComplete !== undefined) return 'isr-in-doubt'
-  if (target.awaitsLeader === true && ongoing.removing.includes(partition.leader)) return 'awaits-leader'
   const { isr, replicas } = withoutRemoving(ongoing)
   if (!ongoing.adding.every((id) => isr.includes(id))) return 'copying'
   if (isr.length === 0 || !canCommit(isr, replicas, minIsr)) return 'below-min-isr'

@@ -322,14 +322,12 @@ test('a stored ISR member that is not a replica leaves the ISR, and never leads 
   assert.deepEqual([alone.leader, alone.isr], [NO_NODE, [9]])
 })
 
-test('a reassignment waits for its copies, for min ISR, and for the leader that it removes', () => {
-  const progress = (isr: NodeId[], target: PartitionTarget = {}, leader = 1): string =>
-    progressOf({ replicas: moving.replicas, isr, adding: [4], removing: [1] }, partitionWith({ leader }), target, healthy)
+test('a reassignment waits for its copies, and for min ISR', () => {
+  const progress = (isr: NodeId[], target: PartitionTarget = {}): string =>
+    progressOf({ replicas: moving.replicas, isr, adding: [4], removing: [1] }, partitionWith({}), target, healthy)
   assert.equal(progress([1, 2, 3]), 'copying')
   assert.equal(progress([1, 4]), 'below-min-isr')
   assert.equal(progress([1, 2, 4], { mostComplete: 1 }), 'isr-in-doubt')
-  assert.equal(progress([1, 2, 4], { awaitsLeader: true }), 'awaits-leader')
-  assert.equal(progress([1, 2, 4], { awaitsLeader: true }, 2), 'complete')
   assert.equal(progress([1, 2, 4]), 'complete')
   assert.deepEqual(changed(partitionWith({ removingReplicas: [1, 2, 3] }), {}).replicas, [1, 2, 3], 'some replica must stay')
 })
@@ -411,7 +409,8 @@ const cases: Record<string, Case> = {
   'an unclean election does not wait for a comparison that is off': [{ ...away, ...lastIsr([1, 3]) }, unclean, { ...without1, ...durable }, { leader: 2 }],
   'an unclean election does not wait for durable replicas that are away': [away, unclean, { ...without1, ...durable, ...compared }, { leader: 2 }],
   'the loss of the last ELR member begins the doubt': [away, { ...unclean, lossy: [1] }, compared, { leader: NO_NODE }],
-  'without ELR or a comparison, the last member resumes after a loss': [{ isr: [2], leader: NO_NODE, lastKnownElr: [2] }, {}, { elrEnabled: false }, { leader: 2, leaderRecoveryState: RECOVERING }],
+  'without ELR or a comparison, the last member waits after a loss': [{ isr: [2], leader: NO_NODE, lastKnownElr: [2] }, {}, { elrEnabled: false }, { leader: NO_NODE }],
+  'without ELR, an unclean election takes the last member': [{ isr: [2], leader: NO_NODE, lastKnownElr: [2] }, unclean, { elrEnabled: false }, { leader: 2, leaderRecoveryState: RECOVERING }],
   'without ELR, a loss of any last member begins the doubt': [{ isr: [1, 2] }, { isr: [], lossy: [2] }, { elrEnabled: false }, { lastKnownElr: [1, 2] }],
   'in doubt, an unclean election waits for the comparison': [offline, unclean, compared, { leader: NO_NODE }],
   'in doubt, complete durable logs are always compared': [{ ...offline, ...lastIsr([2]) }, unclean, durable, { leader: NO_NODE }],

@@ -135,6 +135,7 @@ export function brokenPromise(partition: PartitionImage, after: Leadership, targ
   }
   if (!elr.every(isComplete)) return 'an ELR member may lack committed records'
   if (elr.length > 0 && canCommit(isr, replicas, minIsr)) return 'the ISR can commit without the ELR'
+  if (elr.length > 0 && target.revokesEligibility === true) return 'the leader acknowledges records without the ELR'
   if (leader === NO_NODE) return null
   if (!isr.includes(leader)) return 'the leader is outside the ISR'
   if (!includesAll(replicas, isr)) return 'an ISR member is not a replica'

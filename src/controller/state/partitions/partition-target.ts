@@ -29,8 +29,8 @@ export interface PartitionTarget {
   readonly recentlyInSync?: readonly NodeId[]
   /** The replica that leaves the ISR because its broker has registered again. */
   readonly restarted?: NodeId
-  /** The leader completes a reassignment that removes it, with an AlterPartition request, once the ISR has its acks=1 records. */
-  readonly awaitsLeader?: boolean
+  /** The leader is about to acknowledge records with acks=1 that only the ISR has. */
+  readonly revokesEligibility?: boolean
   /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
   readonly bumpEpoch?: boolean
   /** The directory that a broker reports for its replica. */

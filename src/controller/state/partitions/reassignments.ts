@@ -1,14 +1,12 @@
 import type { NodeId } from '../../../base/units.ts'
 import { isInIsrOrElr, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
-import { minIsrOf } from '../../../metadata/replication-defaults.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
-import { changeContext, type ControllerState, partitionsAt, type RecordBatch, topicRules, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
-import { canCommit } from './next-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
 type AlterRequest = ControllerRequest<'alterPartitionReassignments'>
@@ -54,8 +52,7 @@ function alterOne(
   if ('errorCode' in target) return target
   // Starting a reassignment must not trigger an unclean election. Cancelling one may remove the leader, so the topic config applies.
   const election = replicas === null && uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const awaitsLeader = state.transferReadiness.has(partition.leader)
-  const draft = partitionChange(partition, { ...target, election, awaitsLeader }, changeContext(state, topic, partition))
+  const draft = partitionChange(partition, { ...target, election }, changeContext(state, topic, partition))
   if (draft !== null) out.add('partitionChange', draft)
   return done
 }
@@ -97,8 +94,6 @@ function originalReplicas(partition: PartitionImage): readonly NodeId[] {
 
 function cancelled(state: ControllerState, topic: TopicImage, partition: PartitionImage): PartitionTarget | Outcome {
   if (!isReassigning(partition)) return refused('NO_REASSIGNMENT_IN_PROGRESS', 'No partition reassignment is in progress.')
-  if (awaitsOnlyLeader(state, topic, partition))
-    return refused('NO_REASSIGNMENT_IN_PROGRESS', 'The reassignment or its cancellation is already ending. Reassign the partition instead.')
   const replicas = originalReplicas(partition)
   // The original replicas can share a host that was declared after they were assigned, or after an unclean election of an adding replica.
   const shared = sharedHostIn(state, replicas)
@@ -111,18 +106,7 @@ function cancelled(state: ControllerState, topic: TopicImage, partition: Partiti
     const message = `Unable to revert partition assignment for ${topic.name}:${partition.partition} because it would require an unclean leader election.`
     return refused('INVALID_REPLICA_ASSIGNMENT', message)
   }
-  // A new replica that leads is removed like any leader, when the ISR has its acks=1 records. That removal needs the minimum ISR.
-  const { leader } = partition
-  const hasMinIsr = canCommit(isr, replicas, minIsrOf(topicRules(state, topic).chosenMinIsr, partition))
-  if (partition.addingReplicas.includes(leader) && hasMinIsr)
-    return { replicas: [...replicas, leader], isr: [...isr, leader], adding: [], removing: [leader] }
   return { replicas, isr, adding: [], removing: [] }
-}
-
-/** Kafka has completed such a removal already. It may be the end of a cancellation, which another one must not undo. */
-function awaitsOnlyLeader(state: ControllerState, topic: TopicImage, partition: PartitionImage): boolean {
-  if (partition.addingReplicas.length > 0 || !partition.removingReplicas.includes(partition.leader)) return false
-  return partitionChange(partition, {}, changeContext(state, topic, partition))?.removingReplicas?.length === 0
 }
 
 /**
@@ -132,8 +116,7 @@ function awaitsOnlyLeader(state: ControllerState, topic: TopicImage, partition: 
 export function completeReassignments(state: ControllerState, out: RecordBatch): boolean {
   for (const { topic, partition } of partitionsAt(state, state.index.reassigning.all())) {
     if (out.size >= electionsPerRoundMax) return true
-    const awaitsLeader = state.transferReadiness.has(partition.leader)
-    const draft = partitionChange(partition, { awaitsLeader }, changeContext(state, topic, partition))
+    const draft = partitionChange(partition, {}, changeContext(state, topic, partition))
     if (draft?.removingReplicas?.length === 0) out.add('partitionChange', draft)
   }
   return false

@@ -42,7 +42,7 @@ function factsOf(world: World, now: number): TimingFacts {
     if (fate === 'Kafka') return { broker, isAwaited, status: 'active', reporting: 'none' }
     return { broker, isAwaited, status: fate === 'starting' ? 'starting' : 'down', reporting: 'none' }
   })
-  return { ...world, now, replicas, comparison, hasInSyncDirectory: inSync.length > 0 }
+  return { ...world, now, replicas, comparison, hasInSyncDirectory: inSync.length > 0, hasAllDirectories: brokers('replaced').length === 0 }
 }
 
 /** Runs a round at each time, and returns the situations. */
@@ -59,13 +59,15 @@ const situations = (...facts: readonly TimingFacts[]): readonly string[] => roun
 const times = [0, 4_999, 5_000, 29_999, 30_000, 299_999, 300_000, 1e9]
 
 /** The table of "A partition without a leader" in docs/operations/recovery.md. */
-function documentedWait({ replicas, isDurable, isEnabled, waitMs }: World): number {
+function documentedWait({ replicas, isDurable, isEnabled, waitMs, allowsUnclean }: World): number {
   const count = (...kinds: Fate[]): number => replicas.filter((it) => kinds.includes(it)).length
   const intact = isDurable ? count('intact') : 0
   const back = count('intact', 'stale', 'unreadable', 'replaced')
   const mayLose = intact === 0 || (intact === 1 && count('Kafka', 'starting', 'down') > 0)
   if (mayLose && !isEnabled) return NEVER
-  if (count('intact', 'stale', 'replaced') === replicas.length) return count('intact') > 0 ? 0 : NEVER
+  if (count('intact', 'stale', 'replaced') === replicas.length)
+    return count('intact') > 0 && !(mayLose && count('replaced') > 0) ? 0 : NEVER
+  if (mayLose && !allowsUnclean) return NEVER
   if (intact === 0 || back < replicas.length / 2 || waitMs < 0) return NEVER
   if (mayLose || count('starting') > 0 || count('intact', 'stale') < replicas.length / 2) return 300_000
   return back === replicas.length ? 5_000 : 30_000
@@ -172,7 +174,13 @@ test('no facts or timers break the assertions, however inconsistent', () => {
       allowsUnclean: random.chance(0.3),
       waitMs: random.pick([-1, 0, 1, 30_000, 2 ** 31 - 1]),
     }
-    const facts = { ...factsOf(world, random.pick(times)), ...settings, replicas, hasInSyncDirectory: random.chance(0.8) }
+    const facts = {
+      ...factsOf(world, random.pick(times)),
+      ...settings,
+      replicas,
+      hasInSyncDirectory: random.chance(0.8),
+      hasAllDirectories: random.chance(0.8),
+    }
     assert.doesNotThrow(() => timeElection(facts, { ...noTimers, askedAt: time(), sufficientAt: time() }))
   }
 })
@@ -185,9 +193,10 @@ test('the assertions refuse an election that comes too early, or that the settin
   }
   const lossy: World = { ...defaults, replicas: ['intact', 'down'] }
   assert.throws(elect({ ...lossy, isEnabled: false }, 1e9), /needs unclean recovery/)
-  assert.throws(elect(lossy, 299_999), /needs a timeout/)
+  assert.throws(elect(lossy, 1e9), /an absent replica may hold/)
+  assert.throws(elect({ ...defaults, isDurable: false, replicas: ['intact', 'replaced'] }, 1e9), /an absent replica may hold/)
   assert.throws(elect(twoOfThree, 4_999), /needs a timeout/)
   assert.throws(elect({ ...twoOfThree, waitMs: -1 }, 1e9), /needs a timeout/)
   assert.throws(elect({ ...lossy, allowsUnclean: true }, 4_999), /needs a timeout/)
-  assert.throws(elect({ ...defaults, replicas: ['replaced'] }, 0), /needs a timeout/)
+  assert.throws(elect({ ...defaults, allowsUnclean: true, replicas: ['replaced'] }, 0), /needs a timeout/)
 })

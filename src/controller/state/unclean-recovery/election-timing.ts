@@ -1,11 +1,12 @@
 // Decides whether a partition without an eligible leader holds its election now, or waits for more logs (decision 0013).
 //
-// Promise: an election has the log of every replica, and the directory of one that was last in sync. There are three exceptions:
+// Promise: an election has the log of every replica, and the directory of one that was last in sync. If it may lose records, it has the
+// directory of every replica. There are three exceptions:
 //
-//  - An intact log is back with half of the replicas, and the others have had `odradek.unclean.recovery.wait.ms`. If the election may lose
-//    records, they have had ten times as long. Only a durable topic has intact logs.
+//  - The logs show that nothing is lost, half of the replicas are back, and the others have had `odradek.unclean.recovery.wait.ms`. Only
+//    the logs of a durable topic can show that.
 //  - The topic allows unclean elections, and the replicas have had `reportWaitMs`.
-//  - A running broker cannot report, and has had `reportWaitMs`. Only a replica that Kafka would elect by itself may then lead.
+//  - A running broker cannot report, and has had `reportWaitMs`. Only a sole replica may then lead.
 //
 // Otherwise the partition waits without limit, for its replicas or for an operator. With `odradek.unclean.recovery.enable=false`, so does
 // every election that may lose records. A winner first gets `reportWaitMs` to delete the records that other replicas have deleted.
@@ -15,6 +16,7 @@ import type { Comparison } from './compare-logs.ts'
 
 /** The time that a running broker needs at most to act on a request and report its log. */
 export const reportWaitMs: Millis = 5_000
+/** Lengthens the wait if further logs are likely to come, or would be worth much. */
 const longWaitFactor = 10
 
 export interface Replica {
@@ -37,6 +39,8 @@ export interface TimingFacts {
   readonly comparison: Comparison | null
   /** A replica that was last in sync still has its directory. Otherwise the records may be on disks that are not mounted. */
   readonly hasInSyncDirectory: boolean
+  /** No replica has reported from another directory than its original one, which may hold further records. */
+  readonly hasAllDirectories: boolean
   /** `odradek.unclean.recovery.enable` */
   readonly isEnabled: boolean
   /** `odradek.unclean.recovery.wait.ms`; -1 for no limit. */
@@ -63,7 +67,7 @@ export const noTimers: Timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt
 export type ReasonToElect =
   /** Waiting would bring no further log. */
   | 'all-reported'
-  /** The missing replicas have had their time. */
+  /** The missing replicas have had their time. Nothing is lost, unless the topic allows unclean elections. */
   | 'wait-expired'
   /** The topic allows unclean elections, and every running replica has reported. */
   | 'unclean-allowed'
@@ -74,7 +78,7 @@ export type Timing =
   | { readonly situation: 'winner-deletes' }
   /** The topic allows unclean elections, and the logs do not decide. Any running replica may lead. */
   | { readonly situation: 'unclean-without-logs' }
-  /** A running broker cannot report. A sole replica may lead, and so may the last ISR member of a cluster without ELR. */
+  /** A running broker cannot report. It may lead if it has the sole replica. */
   | { readonly situation: 'cannot-report' }
   /** The election is held at `until` at the latest, which may be NEVER. */
   | { readonly situation: 'waiting'; readonly until: Millis }
@@ -120,7 +124,7 @@ function classify(facts: TimingFacts, askedAt: Millis, sufficientAt: Millis): Ti
   const isOverdue = facts.isEnabled && now >= askedAt + reportWaitMs
   if (comparison === null || needsOperator(comparison, facts)) return classifyWithoutLogs(facts, isOverdue)
   const awaited = facts.replicas.filter((it) => it.isAwaited)
-  if (awaited.length === 0 && facts.hasInSyncDirectory) return { situation: 'all-reported', comparison }
+  if (awaited.length === 0 && hasDirectoriesFor(comparison, facts)) return { situation: 'all-reported', comparison }
   const until = sufficientAt + waitFor(comparison, facts)
   if (now >= until) return { situation: 'wait-expired', comparison }
   const mayBeUnclean = isOverdue && facts.allowsUnclean
@@ -130,16 +134,21 @@ function classify(facts: TimingFacts, askedAt: Millis, sufficientAt: Millis): Ti
   return classifyWithoutLogs(facts, isOverdue)
 }
 
+function hasDirectoriesFor({ verdict }: Comparison, facts: TimingFacts): boolean {
+  return facts.hasInSyncDirectory && (verdict !== 'lossy' || facts.hasAllDirectories)
+}
+
 function needsOperator({ verdict }: Comparison, { isEnabled }: TimingFacts): boolean {
   return verdict === 'lossy' && !isEnabled
 }
 
 /** How long the missing replicas are awaited, once the reports suffice. */
-function waitFor(comparison: Comparison, { replicas, waitMs }: TimingFacts): Millis {
+function waitFor(comparison: Comparison, { replicas, waitMs, allowsUnclean }: TimingFacts): Millis {
   if (waitMs < 0) return NEVER
   const missing = missingReplicas(comparison, replicas)
   const longWaitMs = longWaitFactor * waitMs
-  if (comparison.verdict === 'lossy') return longWaitMs
+  // A missing replica may have the records that this election would lose.
+  if (comparison.verdict === 'lossy') return allowsUnclean ? longWaitMs : NEVER
   // With most logs missing, the fault is beyond one bad disk.
   if (2 * missing.length > replicas.length) return longWaitMs
   // The broker will report when it has recovered its logs.
@@ -165,6 +174,8 @@ export function assertPromise(timing: Timing, { askedAt, sufficientAt }: Timers,
   const mayLose = !('comparison' in timing) || timing.comparison.verdict === 'lossy'
   assert(facts.isEnabled || !mayLose, 'an election that may lose records needs unclean recovery')
   const hasAllLogs = facts.hasInSyncDirectory && !facts.replicas.some((it) => it.isAwaited)
+  const needsConsent = mayLose && timing.situation !== 'cannot-report' && !(hasAllLogs && facts.hasAllDirectories)
+  assert(facts.allowsUnclean || !needsConsent, 'only an unclean election gives up records that an absent replica may hold')
   const shortestWaitMs = mayLose ? longWaitFactor * waitMs : Math.min(waitMs, reportWaitMs)
   const hasWaited = waitMs >= 0 && now >= sufficientAt + shortestWaitMs
   const isExempt = facts.allowsUnclean || timing.situation === 'cannot-report'

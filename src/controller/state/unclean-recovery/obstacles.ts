@@ -5,7 +5,7 @@ import { type ControllerState, hasOnlineDirectory } from '../state.ts'
 
 /** A reason why a partition waits, for `health` and the log. */
 export interface Obstacle {
-  readonly kind: 'disks missing' | 'down' | 'no report'
+  readonly kind: 'disks missing' | 'other directory' | 'down' | 'no report'
   readonly brokers: readonly NodeId[]
 }
 
@@ -16,13 +16,30 @@ export function awaitedReplicas(state: ControllerState, partition: PartitionImag
     if (reportedLogs.of(partition, broker) !== undefined) return false
     // A broker opens no log for an ISR member whose directory is gone.
     if (image.brokers.isActive(broker)) return !partition.isr.includes(broker) || hasOnlineDirectory(state, partition, broker)
-    // The operator has excluded the broker from a recovery of the metadata.
-    return directoryOf(partition, broker) !== DIRECTORY_LOST || recoveryOffsetOf(image) === null
+    return !isGivenUp(state, partition, broker)
   })
 }
 
+/** The operator has excluded the broker from a recovery of the metadata. */
+function isGivenUp({ image }: ControllerState, partition: PartitionImage, broker: NodeId): boolean {
+  return directoryOf(partition, broker) === DIRECTORY_LOST && recoveryOffsetOf(image) !== null
+}
+
+/** The running replicas whose original directory is missing. It may only be unmounted, and hold records that no other replica has. */
+export function replicasWithoutDirectory(state: ControllerState, partition: PartitionImage): readonly NodeId[] {
+  return partition.replicas.filter((broker) => {
+    if (!state.image.brokers.isActive(broker) || hasOnlineDirectory(state, partition, broker)) return false
+    if (directoryOf(partition, broker) !== DIRECTORY_LOST) return true
+    // This marker also stands for a corrupt log, and stays when the original directory returns. Such a log has records, or known damage.
+    const log = state.reportedLogs.of(partition, broker)
+    const isOriginal = log !== undefined && (log.endOffset > 0 || log.isDamaged)
+    return !isOriginal && !isGivenUp(state, partition, broker)
+  })
+}
+
+/** Whether a running replica may have a usable log that a comparison would miss. One that has had the time to report it has none. */
 export function awaitsActiveReplica(state: ControllerState, partition: PartitionImage): boolean {
-  return awaitedReplicas(state, partition).some((it) => state.image.brokers.isActive(it))
+  return awaitedReplicas(state, partition).some((it) => state.image.brokers.isActive(it) && !state.reportedLogs.hasFinished(partition, it))
 }
 
 /** Whether a replica that was last in sync still has its directory. */
@@ -32,14 +49,21 @@ export function hasInSyncDirectory(state: ControllerState, partition: PartitionI
 
 export function obstaclesOf(state: ControllerState, partition: PartitionImage): readonly Obstacle[] {
   if (!hasInSyncDirectory(state, partition)) return [{ kind: 'disks missing', brokers: lastInSync(partition).toSorted((a, b) => a - b) }]
-  const kindOf = (broker: NodeId) => (state.image.brokers.isActive(broker) ? 'no report' : 'down')
-  return awaitedReplicas(state, partition).map((broker) => ({ kind: kindOf(broker), brokers: [broker] }))
+  const moved = replicasWithoutDirectory(state, partition)
+  const awaited = awaitedReplicas(state, partition).filter((broker) => !moved.includes(broker))
+  const kindOf = (broker: NodeId): Obstacle['kind'] => {
+    if (moved.includes(broker)) return 'other directory'
+    return state.image.brokers.isActive(broker) ? 'no report' : 'down'
+  }
+  return [...awaited, ...moved].map((broker) => ({ kind: kindOf(broker), brokers: [broker] }))
 }
 
 /** The cause and its remedy. */
 export function adviceFor({ kind, brokers }: Obstacle): string {
   const names = `${brokers.length === 1 ? 'broker' : 'brokers'} ${brokers.join(', ')}`
   if (kind === 'down') return `${names} is down. Start it`
+  if (kind === 'other directory')
+    return `the log directory of the replica on ${names} is missing or offline. Mount the original volume and restart the broker`
   if (kind === 'disks missing')
     return `the last in-sync replicas were on ${names}, and their log directories are missing or offline. Mount the original volume and restart the broker`
   return `${names} does not report its log. The replica is offline or corrupt, or the broker runs Kafka. Repair or replace it`

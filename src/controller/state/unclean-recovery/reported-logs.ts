@@ -14,6 +14,7 @@ export class ReportedLogs {
   private readonly image: ClusterImage
   /** Every change replaces the partition's image, and so drops its reports. */
   private byPartition = new WeakMap<PartitionImage, readonly ReportedLog[]>()
+  private finished = new WeakMap<PartitionImage, readonly NodeId[]>()
 
   constructor(image: ClusterImage) {
     this.image = image
@@ -37,7 +38,17 @@ export class ReportedLogs {
     return this.byPartition.get(partition)?.find((it) => it.broker === broker && it.brokerEpoch === brokers.byId(broker)?.epoch)
   }
 
+  /** The brokers that have had the time to report this log. */
+  setFinished(partition: PartitionImage, brokers: readonly NodeId[]): void {
+    this.finished.set(partition, brokers)
+  }
+
+  hasFinished(partition: PartitionImage, broker: NodeId): boolean {
+    return this.finished.get(partition)?.includes(broker) === true
+  }
+
   clear(): void {
+    this.finished = new WeakMap()
     this.byPartition = new WeakMap()
   }
 }

@@ -126,7 +126,9 @@ test('the disk of a replica that was not last in sync allows no election, also a
   controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 2, resourceName: 't', configs }], validateOnly: false })
   assert.equal(run(controller, { 1: at(0, 5), 2: {}, 3: {} }), -1)
   restart(controller, 2)
-  assert.equal(run(controller, { 1: at(0, 5), 2: at(0, 9), 3: {} }), 2)
+  assert.equal(run(controller, { 1: at(0, 5), 2: at(0, 9), 3: {} }), -1)
+  restart(controller, 3)
+  assert.equal(run(controller, secondIsLongest), 2)
 })
 
 test('a topic that allows unclean elections compares the logs that are reported within five seconds', () => {
@@ -137,12 +139,12 @@ test('a topic that allows unclean elections compares the logs that are reported 
   assert.deepEqual([run(controller, reports), run(controller, reports), run(controller, reports)], [-1, 2, 2])
 })
 
-test('empty disks get no leader until an original disk is back', () => {
+test('empty disks get no leader until every original disk is back, or an operator accepts the loss', () => {
   const controller = afterPowerLoss()
   for (const id of [1, 2, 3]) restart(controller, id, [directory(id, 1)])
   assert.equal(run(controller, { 1: {}, 2: {}, 3: {} }), -1)
   restart(controller, 2)
-  assert.equal(run(controller, { 1: {}, 2: {}, 3: {} }), 2)
+  assert.equal(forced(controller, { 1: {}, 2: {}, 3: {} }), '2 lossy')
 })
 
 test('the dynamic setting keeps the manual choice', () => {
@@ -208,6 +210,14 @@ function outcome(controller: TestController, reports: Logs): string {
   return 'waits'
 }
 
+/** The partition waits without limit. Returns the outcome of an operator's unclean election. */
+function forced(controller: TestController, reports: Logs): string {
+  assert.equal(outcome(controller, reports), 'waits')
+  controller.call('electLeaders', { electionType: 1, topicPartitions: null })
+  assert.notEqual(controller.partition('t').leader, -1)
+  return outcome(controller, {})
+}
+
 const orders = ['123', '132', '213', '231', '312', '321'].map((it) => Array.from(it, Number))
 for (const elr of [true, false]) {
   const named = (text: string) => `durable, ${elr ? 'with' : 'without'} ELR: ${text}`
@@ -229,16 +239,16 @@ for (const elr of [true, false]) {
     }
   })
 
-  test(named('one replica of three never decides, and one of two only after the long wait'), () => {
+  test(named('one replica of three never decides, and one of two only for an operator'), () => {
     assert.equal(outcome(blackout(durable({ elr }), [2]), { 2: at(0, 9) }), 'waits')
     for (const id of [1, 2])
-      assert.equal(outcome(blackout(durable({ elr, minIsr: 1, replicas: [1, 2] }), [id]), { [id]: at(0, 9) }), `${id} lossy late`)
+      assert.equal(forced(blackout(durable({ elr, minIsr: 1, replicas: [1, 2] }), [id]), { [id]: at(0, 9) }), `${id} lossy`)
   })
 
   test(named('a replica that left a running leader confirms nothing'), () => {
     const controller = fence(durable({ elr }), 1)
     controller.heartbeat(2)
-    assert.equal(outcome(blackout(controller, [1, 2]), withoutThird), '2 lossy late')
+    assert.equal(forced(blackout(controller, [1, 2]), withoutThird), '2 lossy')
   })
 
   test(named('a leader that could commit alone is awaited, even if min ISR was raised again'), () => {
@@ -256,10 +266,27 @@ for (const elr of [true, false]) {
     assert.equal(outcome(controller, { ...withoutThird, 3: {} }), '2 partial')
   })
 
-  test(named('a last leader with a replaced disk counts as back, although it has no log'), () => {
+  test(named('one intact log beside a replaced disk waits for the third replica'), () => {
     const controller = blackout(durable({ elr }), [2])
     restart(controller, 3, [directory(3, 1)])
-    assert.equal(outcome(controller, { 2: at(0, 9), 3: { partitionEpoch: -1 } }), '2 lossy late')
+    assert.equal(forced(controller, { 2: at(0, 9), 3: { partitionEpoch: -1 } }), '2 lossy')
+  })
+
+  test(named('a leader that has acknowledged acks=1 alone is awaited, and a revoked replica confirms its log'), () => {
+    const revoked = (): TestController => {
+      const controller = durable({ elr })
+      controller.alterIsr('t', [1], { revokesEligibility: true })
+      return controller
+    }
+    assert.equal(forced(blackout(revoked(), [2, 3]), { 2: at(0, 5), 3: at(0, 7) }), '3 lossy')
+    assert.equal(outcome(blackout(revoked(), [1, 2]), { 1: at(0, 9), 2: at(0, 5) }), '1 partial')
+  })
+
+  test(named('the missing volume of that leader is awaited, although all replicas report'), () => {
+    const controller = durable({ elr })
+    controller.alterIsr('t', [1], { revokesEligibility: true })
+    restart(blackout(controller, [2, 3]), 1, [directory(1, 1)])
+    assert.equal(outcome(controller, { 1: {}, 2: at(0, 5), 3: at(0, 7) }), 'waits')
   })
 
   test(named('neither setting for unclean elections prevents the comparison'), () => {
@@ -289,13 +316,11 @@ test('brokers without a flush claim prove nothing, so the election waits for the
   assert.equal(outcome(controller, secondIsLongest), '2 lossy')
 })
 
-test('a lossy election follows the long wait, unless unclean recovery is disabled', () => {
+test('a lossy election without a replica needs a topic that allows unclean elections', () => {
   const controller = blackout(durable({ minIsr: 1, replicas: [1, 2] }), [2])
-  configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
   assert.equal(outcome(controller, { 2: at(0, 9) }), 'waits')
-  configure(controller, '', 'odradek.unclean.recovery.enable', 'true')
-  controller.internal({ api: 'activate', bootstrap: null })
-  assert.equal(outcome(controller, { 2: at(0, 9) }), '2 lossy late')
+  configure(controller, 't', 'unclean.leader.election.enable', 'true')
+  assert.equal(outcome(controller, { 2: at(0, 9) }), '2 lossy')
 })
 
 test('a broker that is back with an unusable log is awaited only briefly, even if it was one of two in sync', () => {
@@ -338,17 +363,23 @@ function assignDirectory(controller: TestController, brokerId: number, id: strin
   return controller
 }
 
-test('one bad disk and one lost host end in the long wait, and so do two bad disks', () => {
+test('one bad disk and one lost host need an operator, and two bad disks end in the long wait', () => {
   const unusable = at(2 ** 30, 9)
-  assert.equal(outcome(blackout(durable(), [1, 2]), { 1: unusable, 2: at(0, 9) }), '2 lossy late')
-  assert.equal(outcome(assignDirectory(blackout(durable(), [1, 2]), 1, DIRECTORY_LOST), { 1: {}, 2: at(0, 9) }), '2 lossy late')
+  assert.equal(forced(blackout(durable(), [1, 2]), { 1: unusable, 2: at(0, 9) }), '2 lossy')
+  assert.equal(forced(assignDirectory(blackout(durable(), [1, 2]), 1, DIRECTORY_LOST), { 1: {}, 2: at(0, 9) }), '2 lossy')
   assert.equal(outcome(blackout(durable()), { 1: unusable, 2: at(0, 9), 3: unusable }), '2 partial late')
 })
 
+test('a forced election compares the usable logs, although a running broker cannot report its own', () => {
+  const controller = blackout(durable({ replicas: [1, 2, 3, 4] }), [1, 2, 3])
+  const damaged = (endOffset: number) => ({ ...at(0, endOffset), isDamaged: true })
+  assert.equal(forced(controller, { 1: damaged(5), 2: damaged(9), 3: at(2 ** 30, 9) }), '2 lossy')
+})
+
 test('an unreadable log does not delay the start of the wait', () => {
-  const controller = blackout(durable(), [1, 2])
+  const controller = blackout(fence(durable({ replicas: [1, 2, 3, 4, 5] }), 4, 5), [1, 2, 3])
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '100')
-  assert.equal(run(controller, { 1: at(2 ** 30, 9), 2: at(0, 9) }), 2)
+  assert.equal(run(controller, { 1: at(2 ** 30, 9), 2: at(0, 9), 3: at(0, 5) }), 2)
 })
 
 test('a directory assignment between two registrations keeps the short wait', () => {
@@ -358,7 +389,7 @@ test('a directory assignment between two registrations keeps the short wait', ()
 
 test('the log start offset of a replica that missed an unclean election does not beat later records', () => {
   const controller = blackout(durable(), [1, 2])
-  assert.equal(outcome(controller, { 1: { isDamaged: true }, 2: at(0, 2) }), '2 lossy late')
+  assert.equal(forced(controller, { 1: { isDamaged: true }, 2: at(0, 2) }), '2 lossy')
   const current = at(controller.partition('t').leaderEpoch, 5)
   assert.equal(run(blackout(controller), { 1: current, 2: current, 3: { ...at(0, 20), startOffset: 10 } }), 2)
 })
@@ -381,7 +412,7 @@ test('the winner deletes what a damaged log of the same epoch has deleted', () =
 test('an election is lossy until the leader of the previous lossy one has recovered', () => {
   for (const hasRecovered of [false, true]) {
     const controller = blackout(durable(), [1, 2])
-    assert.equal(outcome(controller, { 1: { isDamaged: true }, 2: at(0, 9) }), '2 lossy late')
+    assert.equal(forced(controller, { 1: { isDamaged: true }, 2: at(0, 9) }), '2 lossy')
     if (hasRecovered) assert.equal(controller.alterIsr('t', [2]).errorCode, 0)
     configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
     assert.equal(outcome(blackout(controller), secondIsLongest), hasRecovered ? '2 complete' : 'waits')
@@ -419,7 +450,7 @@ const durableCases: readonly (readonly [string, Logs, string])[] = [
   ['a flipped epoch does not beat an intact log', { ...secondIsLongest, 1: at(64, 9) }, '2 partial'],
   ['a longer log with an epoch above the metadata shows that it is outdated', { ...secondIsLongest, 1: at(64, 10) }, '1 lossy'],
   ['two longer logs beat an epoch that only one log has', { ...secondIsLongest, 1: at(1, 5) }, '2 partial'],
-  ['one longer log makes that epoch wait for the third replica', { 1: at(1, 5), 2: at(0, 9) }, '1 lossy late'],
+  ['one longer log makes that epoch wait for the third replica', { 1: at(1, 5), 2: at(0, 9) }, 'waits'],
   ['an epoch that two logs have beats a longer log', { 1: at(0, 9), 2: at(1, 5), 3: at(1, 4) }, '2 complete'],
   ['a replica that cannot report is not awaited for ever', { ...secondIsLongest, 1: null }, '2 partial'],
   ['brokers with a lower min ISR prove nothing', { 1: { minIsr: 1 }, 2: { ...at(0, 9), minIsr: 1 }, 3: { minIsr: 1 } }, '2 lossy'],

@@ -7,6 +7,7 @@ import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { findingsField, healthRequestField, type NodeFinding } from '../../../protocol/health-fields.ts'
 import { logEndsField, logEndsRequestField, type RequestedLogs } from '../../../protocol/log-end-fields.ts'
+import { uncleanElectionCommand } from '../../../protocol/unclean-election-command.ts'
 import type { ApiCommand, ApiReply, ControllerRequest } from '../commands.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
@@ -25,7 +26,7 @@ import {
   type Timing,
   type TimingFacts,
 } from './election-timing.ts'
-import { adviceFor, awaitedReplicas, hasInSyncDirectory, type Obstacle, obstaclesOf } from './obstacles.ts'
+import { adviceFor, awaitedReplicas, hasInSyncDirectory, type Obstacle, obstaclesOf, replicasWithoutDirectory } from './obstacles.ts'
 
 /** A report of this many logs has 100 KB. */
 export const logsPerHeartbeatMax = 2_000
@@ -179,11 +180,13 @@ export class UncleanRecovery {
       isAwaited: awaited.includes(broker),
     }))
     const finished = replicas.filter((it) => it.reporting === 'finished').map((it) => it.broker)
+    state.reportedLogs.setFinished(partition, finished)
     return {
       now: round.now,
       replicas,
       comparison: comparisonOf(state, topic, partition, finished),
       hasInSyncDirectory: hasInSyncDirectory(state, partition),
+      hasAllDirectories: replicasWithoutDirectory(state, partition).length === 0,
       isEnabled: round.isEnabled,
       waitMs: round.waitMs,
       allowsUnclean: uncleanElectionAllowed(state, topic),
@@ -295,7 +298,9 @@ export class UncleanRecovery {
       if (partitions.length === 0) return []
       const seconds = Math.max(1, Math.ceil((until - now) / 1_000))
       const otherwise =
-        until === NEVER ? 'accept data loss with an unclean leader election' : `wait ${seconds} s for an election among the other replicas`
+        until === NEVER
+          ? `accept the loss of records with "${uncleanElectionCommand(partitions)}"`
+          : `wait ${seconds} s for an election among the other replicas`
       const message = `Cannot elect a leader for ${firstOf(partitions)}: ${adviceFor(obstacle)}, or ${otherwise}.`
       return { kind: 'unclean-recovery-waits', message, nodes: obstacle.brokers, partitions, isWarning: false }
     })

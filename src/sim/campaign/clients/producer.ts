@@ -16,6 +16,8 @@ interface Traffic {
   readonly valueBytesMin: number
   /** The probability that a record has a timestamp far in the future. */
   readonly futureProbability?: number
+  /** Called for each send. The default is acks=all. */
+  readonly acks?: () => 1 | -1
 }
 
 export const frequentSmallRecords: Traffic = { pauseMsMax: 40, valueBytesMin: 0 }
@@ -23,7 +25,7 @@ export const someFutureRecords: Traffic = { ...frequentSmallRecords, futureProba
 /** Fills the logs with few requests, which cost little CPU. */
 export const rareLargeRecords: Traffic = { pauseMsMax: 500, valueBytesMin: 500 }
 
-/** Produces unique values to all partitions, with idempotence and acks=all. Each partition has one batch in flight. */
+/** Produces unique values to all partitions, with idempotence. Each partition has one batch in flight. */
 export class Producer implements CampaignClient {
   readonly name: string
   readonly place: string
@@ -53,13 +55,13 @@ export class Producer implements CampaignClient {
     const { world, seed } = this.context
     const prng = prngFor(seed, process)
     const client = world.client(process, this.place)
-    const { futureProbability = 0 } = this.traffic
+    const { futureProbability = 0, acks = () => -1 } = this.traffic
     const stamp = (record: NewRecord): NewRecord =>
       futureProbability > 0 && prng.chance(futureProbability) ? { ...record, timestamp: world.clock.wall() + farFutureMs } : record
     for (let n = 0; !this.isStopped;) {
       const values = Array.from({ length: prng.between(1, batchMax) }, () => `${process}-${n++}`.padEnd(this.traffic.valueBytesMin))
       await this.send(process, partition, values, (records) =>
-        client.produce({ topic: this.context.topic, partition }, records.map(stamp), { timeoutMs: requestTimeoutMs }),
+        client.produce({ topic: this.context.topic, partition }, records.map(stamp), { timeoutMs: requestTimeoutMs, acks: acks() }),
       )
       await this.pause(prng)
     }

@@ -19,11 +19,11 @@ export class Workload {
   private readonly context: ClientContext
   private running: Promise<unknown> = Promise.resolve()
 
-  constructor(options: CampaignOptions, context: ClientContext) {
+  constructor(options: CampaignOptions, context: ClientContext, acks: () => 1 | -1) {
     this.context = context
     const small = (options.share?.deliveryDelayMs ?? 0) > 0 ? someFutureRecords : frequentSmallRecords
     const traffic = options.repair === null ? small : rareLargeRecords
-    this.producers = several(options.producers, (name) => new Producer(`producer ${name}`, context, traffic))
+    this.producers = several(options.producers, (name) => new Producer(`producer ${name}`, context, { ...traffic, acks }))
     const readers = several(options.readers, (name) => new Reader(`reader ${name}`, context))
     const classic = several(
       options.classicMembers,

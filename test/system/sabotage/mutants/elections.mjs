@@ -13,6 +13,23 @@ const claim = 'broker/replicas/flush-claim.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const electionMutants = [
   {
+    name: 'an absent replica is given up after the long wait',
+    history: 'Release 0.8.0 elected with a possible loss after five minutes',
+    rule: 'D-12',
+    edits: [
+      { file: timing, find: 'allowsUnclean ? longWaitMs : NEVER', replace: 'longWaitMs' },
+      { file: timing, find: 'facts.allowsUnclean || !needsConsent', replace: 'true' },
+    ],
+    detectors: [{ simulation: 'elections', seeds: 200 }],
+  },
+  {
+    name: 'an absent replica is given up when its broker runs on an empty directory',
+    history: 'The volume may only be unmounted',
+    rule: 'D-12',
+    edits: [{ file: recovery, find: 'replicasWithoutDirectory(state, partition).length === 0', replace: 'true' }],
+    detectors: [{ simulation: 'elections', seeds: 200 }],
+  },
+  {
     name: 'a durable replica leads after a power loss without a comparison',
     history: 'One disk that drops its write cache truncates two intact replicas',
     rule: 'D-1',

@@ -1,9 +1,10 @@
-// Bugs in planned changes of a leader, and in its reaction to a stalled disk. Each name states the bug.
+// Bugs in acks=1, in planned changes of a leader, and in its reaction to a stalled disk. Each name states the bug.
 
 const leadership = 'broker/replication/leadership.ts'
 const stallRule = 'broker/fitness/stall-rule.ts'
 const replicaTest = { test: 'broker/replication/partition-replica.test.ts' }
-const shutdownTest = { test: 'broker/cluster-tests/operations/acks-one-shutdown.test.ts' }
+const acksOneTest = { test: 'broker/cluster-tests/replication/acks-one.test.ts' }
+const completeReplicas = 'controller/state/partitions/complete-replicas.ts'
 
 const plannedWork = (step, overrides) => ({
   simulation: 'planned-work',
@@ -15,26 +16,6 @@ const roundTrip = 'As in Kafka, the successor lacked the records of the last rep
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const leaderChangeMutants = [
-  {
-    name: 'a shutdown ignores the records of earlier leaders',
-    history: 'A leader that had restarted was stopped again, and 8 of 200 records remained',
-    rule: 'REP-18',
-    edits: [
-      {
-        file: leadership,
-        find: 'Math.max(this.acks.acknowledgedOffset, this.acks.inheritedOffset)',
-        replace: 'this.acks.acknowledgedOffset',
-      },
-    ],
-    detectors: [shutdownTest],
-  },
-  {
-    name: 'a drain does not wait for the backlog of a follower',
-    history: 'A follower stays in the ISR for seconds while it is behind',
-    rule: 'REP-18',
-    edits: [{ file: 'broker/replicas/leader-transfer.ts', find: 'if (!replica.isReadyForTransfer) return false', replace: 'void replica' }],
-    detectors: [shutdownTest],
-  },
   {
     name: 'a stalled follower counts itself among the members that stay',
     history: 'Its withdrawal would take the ISR below the minimum',
@@ -53,7 +34,7 @@ export const leaderChangeMutants = [
         replace: 'if (reached > this.replicatedOffset && this.isr.length >= this.effectiveMinIsr)',
       },
     ],
-    detectors: [shutdownTest],
+    detectors: [replicaTest],
   },
   {
     name: 'a replica that is being copied raises the minimum ISR',
@@ -70,67 +51,46 @@ export const leaderChangeMutants = [
     detectors: [replicaTest],
   },
   {
-    name: 'a leader that is being removed acknowledges acks=1 alone',
+    name: 'acks=1 does not wait for the followers',
     history: roundTrip,
     rule: 'REP-18',
-    edits: [{ file: leadership, find: 'removingReplicas.includes(brokerId) || brokers.isLeaving()', replace: 'brokers.isLeaving()' }],
+    edits: [{ file: leadership, find: 'this.highWatermark : this.replicatedOffset)', replace: 'this.highWatermark : this.durableOffset)' }],
+    detectors: [plannedWork('removeLeader')],
+  },
+  {
+    name: 'acks=1 succeeds at its deadline',
+    history: 'Release 0.8.0 did that while it waited for the followers',
+    rule: 'REP-18',
+    edits: [{ file: 'broker/replication/leader-acks.ts', find: 'ErrorCode.REQUEST_TIMED_OUT', replace: 'ErrorCode.NONE' }],
     detectors: [replicaTest],
   },
   {
-    name: 'a leader acknowledges acks=1 alone although the preferred replica is in sync',
-    history: roundTrip,
+    name: 'acks=1 leaves an outdated replica eligible',
+    history: 'As in Kafka, an eligible leader replica lacked the records from below the minimum ISR',
     rule: 'REP-18',
-    edits: [
-      {
-        file: leadership,
-        find: 'if (preferred === undefined || brokers.isExcluded(preferred.brokerId)) return false',
-        replace: 'return false',
-      },
-    ],
-    detectors: [plannedWork('restart')],
+    edits: [{ file: leadership, find: '&& this.acks.needsRevocation(now)', replace: '&& false' }],
+    detectors: [acksOneTest],
   },
   {
-    name: 'a controlled shutdown does not wait for the followers',
-    history: roundTrip,
+    name: 'acks=1 overlooks a replica that the leader has just removed from the ISR',
+    history: 'The response to AlterPartition arrives before the metadata, and does not list the ELR',
     rule: 'REP-18',
-    edits: [{ file: 'broker/replicas/leader-transfer.ts', find: 'while (fewest > 0 &&', replace: 'while (fewest < 0 &&' }],
-    detectors: [shutdownTest],
+    edits: [{ file: leadership, find: 'this.acks.hasEligibleOutsideIsr = true', replace: 'void 0' }],
+    detectors: [{ simulation: 'replication', seeds: 200 }],
   },
   {
-    name: 'the drain does not wait for the leader',
+    name: 'a replica without the acks=1 records stays complete in the last ISR',
+    history: 'After a power loss, two such replicas would elect without the leader, and report no loss',
+    rule: 'D-9',
+    edits: [{ file: completeReplicas, find: 'isProven && !isRevoked(target, id)', replace: 'isProven' }],
+    detectors: [{ simulation: 'elections', seeds: 200 }],
+  },
+  {
+    name: 'the drain does not wait for the acks=1 records of a leader of release 0.8.0',
     history: roundTrip,
     rule: 'REP-18',
     edits: [{ file: 'controller/state/partitions/maintenance-drain.ts', find: 'transferReadiness.get(id) ?? ', replace: '' }],
     detectors: [{ test: 'controller/state/partitions/leader-transfers.test.ts' }],
-  },
-  {
-    name: 'a reassignment removes the leader at once',
-    history: roundTrip,
-    rule: 'REP-18',
-    edits: [
-      {
-        file: 'controller/state/partitions/reassignments.ts',
-        find: '...target, election, awaitsLeader }',
-        replace: '...target, election }',
-      },
-    ],
-    detectors: [plannedWork('removeLeader')],
-  },
-  {
-    name: 'an election follows a new order of replicas at once',
-    history: roundTrip,
-    rule: 'REP-18',
-    edits: [{ file: 'controller/state/partitions/elect-leaders.ts', find: 'state.transfers.awaitsLeaderOf(partition)', replace: 'false' }],
-    detectors: [{ test: 'controller/state/partitions/leader-transfers.test.ts' }],
-  },
-  {
-    name: 'a cancellation removes the leader at once',
-    history: roundTrip,
-    rule: 'REP-18',
-    edits: [
-      { file: 'controller/state/partitions/reassignments.ts', find: 'includes(leader) && hasMinIsr', replace: 'includes(leader) && false' },
-    ],
-    detectors: [plannedWork('cancel')],
   },
   {
     name: 'a leader whose disk has stalled waits for a demotion',
