@@ -2,7 +2,7 @@
 //
 //   node bench/durability.mjs [--only single,limited,java-durable,failover] [--seconds 60] [--rounds 3] [--warm-up 30] [--set KEY=VALUE]
 //
-//   single         durable writes against the default ones of Odradek and Kafka: 64 producers of single records, --partitions (200)
+//   single         durable writes against those without fsync, of Odradek and Kafka: 64 producers of single records, --partitions (200)
 //   limited        those durable writes against Kafka's, if the three brokers together get --fsyncs (1000) a second
 //   java-durable   like single: Java's producer with its defaults, 1 KiB records
 //   failover       the longest time for which any of 1,000 partitions acknowledges nothing after a SIGKILL, with --fsyncs a second.
@@ -118,7 +118,7 @@ async function compare(name, { sides, load, partitions, fsyncsMax = 0 }) {
     // The disk holds the data of one window at most, so each has a new topic. This one keeps the journals in between.
     const idleTopic = await subject.topic(1, undefined, settingsOf(isDurable))
     const newTopic = () => subject.topic(partitions, undefined, settingsOf(isDurable))
-    const label = `${system}, ${isDurable ? 'durable' : 'default'}`
+    const label = `${system}, ${isDurable ? 'durable' : 'without fsync'}`
     print(`  ${label}: warming up`)
     const topic = await newTopic()
     await load(subject, topic, warmUpSeconds)
@@ -188,7 +188,7 @@ async function failover() {
       await cluster.waitInSync(topic)
       await remove(subject, topic)
     }
-    print(`failover, ${isDurable ? 'durable' : 'default'}: ${Math.round(median(pauses))} ms`)
+    print(`failover, ${isDurable ? 'durable' : 'without fsync'}: ${Math.round(median(pauses))} ms`)
   }
 }
 

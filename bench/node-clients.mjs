@@ -9,7 +9,7 @@
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { buildBatch } from '../test/rig/build.mjs'
-import { startCluster } from '../test/rig/cluster.mjs'
+import { startCluster, withoutFsync } from '../test/rig/cluster.mjs'
 import { CommandProcess } from '../test/rig/command-process.mjs'
 import { nodeClientProgram, optimizedConfluentPackage, without } from '../test/rig/peers.mjs'
 import { createTopic } from '../test/rig/records.mjs'
@@ -40,6 +40,7 @@ const cases = [
   },
 ].map((it) => ({ partitions: 6, filled: 6, ...it }))
 const properties = {
+  ...withoutFsync,
   'offsets.topic.num.partitions': 1,
   'group.initial.rebalance.delay.ms': 0,
 }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startCluster } from '../test/rig/cluster.mjs'
+import { startCluster, withoutFsync } from '../test/rig/cluster.mjs'
 import { addBuild } from '../test/rig/node.mjs'
 import { until } from '../test/rig/processes.mjs'
 import { ask } from '../test/rig/wire.mjs'
@@ -17,6 +17,7 @@ import { tlsListener } from './tls.mjs'
 
 /** The same for both systems. A deleted topic frees its disk space quickly, the cleaner finds work quickly, and a group starts at once. */
 export const properties = {
+  ...withoutFsync,
   'num.partitions': 6,
   'log.segment.delete.delay.ms': 500,
   'odradek.deleted.topic.retention.ms': 0,

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { startCluster } from '../../test/rig/cluster.mjs'
+import { startCluster, withoutFsync } from '../../test/rig/cluster.mjs'
 import { addBuild } from '../../test/rig/node.mjs'
 import { removeDirectory, spawnBound, temporaryDirectory, until } from '../../test/rig/processes.mjs'
 import { ask } from '../../test/rig/wire.mjs'
@@ -39,7 +39,7 @@ async function startNodes(dist, brokerCount, prepare) {
   const replicated = ['default', 'offsets.topic', 'share.coordinator.state.topic', 'transaction.state.log']
   const minimums = ['min.insync.replicas', 'share.coordinator.state.topic.min.isr', 'transaction.state.log.min.isr']
   const properties = Object.fromEntries([
-    ...Object.entries(patience),
+    ...Object.entries({ ...patience, ...withoutFsync }),
     ...replicated.map((name) => [`${name}.replication.factor`, brokerCount]),
     ...minimums.map((name) => [name, Math.min(brokerCount, 2)]),
   ])

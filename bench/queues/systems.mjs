@@ -1,7 +1,7 @@
 // Starts the servers of a queue system, and the process that sends and works.
 import { join } from 'node:path'
 import { cliFor } from '../../test/rig/cli.mjs'
-import { startCluster } from '../../test/rig/cluster.mjs'
+import { startCluster, withoutFsync } from '../../test/rig/cluster.mjs'
 import { CommandProcess } from '../../test/rig/command-process.mjs'
 import { bullmqDirectory, missingTool } from '../../test/rig/peers.mjs'
 import { freePorts, spawnBound, temporaryDirectory, until } from '../../test/rig/processes.mjs'
@@ -19,7 +19,11 @@ function startDriver(name, ...args) {
 /** @param {number} nodes @param {string} [release] replaces this build in the brokers and the client */
 async function startOdradek(nodes, release) {
   // Without transactions, a queue gets no timer topic.
-  const properties = { 'transaction.state.log.replication.factor': nodes, 'transaction.state.log.min.isr': Math.min(nodes, 2) }
+  const properties = {
+    ...withoutFsync,
+    'transaction.state.log.replication.factor': nodes,
+    'transaction.state.log.min.isr': Math.min(nodes, 2),
+  }
   const cluster = await startCluster({ kind: release ?? 'odradek', nodes, security: 'plaintext', properties })
   stops.push(() => cluster.stop())
   if (release === undefined) await cliFor(cluster.bootstrap).ok('queue create jobs')

@@ -282,6 +282,9 @@ function initialVoterFlags(addresses) {
   ]
 }
 
+/** Kafka's durability, for a cluster whose records may be only in the page cache. */
+export const withoutFsync = { 'log.flush.interval.messages': '9223372036854775807' }
+
 /**
  * Formats and starts a cluster and waits until it is ready.
  * @param {object} [options]

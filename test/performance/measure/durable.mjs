@@ -9,14 +9,14 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { optionsOf } from '../../../scripts/lib/options.mjs'
-import { ascending, startCluster } from '../../rig/cluster.mjs'
+import { ascending, startCluster, withoutFsync } from '../../rig/cluster.mjs'
 import { clusterClient } from '../../log/cluster-client.mjs'
 
 const values = optionsOf({ seconds: { type: 'string', default: '3' }, turns: { type: 'string', default: '3' }, dir: { type: 'string' } })
 const seconds = Number(values.seconds)
 const limit = { timeoutMs: 30_000 }
 const bulkPartitions = 12
-const modes = ['default', 'durable']
+const modes = ['unflushed', 'durable']
 
 /** @typedef {{ producers: number, partitions: number, records: number, bytes: number }} Load */
 
@@ -51,7 +51,7 @@ async function run(cluster, topic, { producers, partitions, records, bytes }) {
 }
 
 const directory = values.dir === undefined ? undefined : mkdtempSync(join(values.dir, 'odradek-durable-'))
-const cluster = await startCluster({ kind: 'odradek', ...(directory === undefined ? {} : { dir: directory }) })
+const cluster = await startCluster({ kind: 'odradek', properties: withoutFsync, ...(directory === undefined ? {} : { dir: directory }) })
 try {
   const client = clusterClient(cluster.nodes)
   for (const mode of modes) {
