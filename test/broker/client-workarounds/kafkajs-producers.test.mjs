@@ -80,7 +80,9 @@ for (const [name, fault] of Object.entries(faults)) {
       await cluster.heal()
       await fault(cluster, 1)
     }
-    assertNoLoss(await loadDuring(cluster, name, twice))
+    const results = await loadDuring(cluster, name, twice)
+    assertNoLoss(results)
+    if (name === 'drain') assert.deepEqual([results.keyed.rejectedCalls, results.keyless.rejectedCalls], [0, 0])
   })
 }
 

@@ -118,7 +118,8 @@ export class ProduceForwarder {
   }
 
   private async appendHere({ request, context, produceLocally }: Call, batches: readonly Batch[]): Promise<Response | null> {
-    const response = await produceLocally({ ...request, topicData: topicDataOf(batches) }, context)
+    // An append writes the offset and the leader epoch into the batch, and the next leader would refuse those bytes.
+    const response = await produceLocally(withOwnBytes({ ...request, topicData: topicDataOf(batches) }), context)
     return response === noResponse ? null : response
   }
 

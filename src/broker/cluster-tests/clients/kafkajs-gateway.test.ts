@@ -94,6 +94,17 @@ test('the gateway repeats only the batch whose leader has died', async () => {
   assert.deepEqual(stored(), [2, 2])
 })
 
+test('a batch that the gateway has appended itself is still valid for the next leader', async () => {
+  const { world, peerOf, admin, start, send } = await setUp()
+  const producer = peerOf(1)
+  await send(producer, [0, 1])
+  world.network.addRule({ from: placeOf(3), port: world.endpoint(1).port, action: 'drop' })
+  const response = start(producer, [0, 1])
+  await admin(apis.alterPartitionReassignments, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2] }] }] })
+  const results = (await world.run(response)).responses.flatMap((it) => it.partitionResponses.map(({ errorCode }) => errorName(errorCode)))
+  assert.deepEqual(results, ['NONE', 'NONE'])
+})
+
 test('a batch that no leader acknowledges fails', async () => {
   const { world, peerOf, admin, send } = await setUp()
   await admin(apis.alterPartitionReassignments, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 1, replicas: [2] }] }] })
