@@ -37,7 +37,7 @@ export function recoverMetadata(state: ControllerState, request: Request, commit
   const topics = adoptLogs(state, { ...request, epochGap: gaps * recoveryGaps.epochs }, out)
   // A new producer with an id of the lost timeline would have its first batches acknowledged as duplicates.
   const storedId = request.producerIdMax < storedProducerIdMax ? request.producerIdMax : 0
-  const nextProducerId = Math.max(state.image.nextProducerId + gaps * recoveryGaps.producerIds, storedId + recoveryGaps.producerIds)
+  const nextProducerId = Math.max(state.image.nextProducerId, storedId) + gaps * recoveryGaps.producerIds
   out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId })
   for (const record of skipSchemaIds(state.image, gaps * recoveryGaps.schemaIds)) out.add('config', record)
   const incompleteCopy = incompleteCopyRecord(state.image)
