@@ -35,6 +35,17 @@ export function retryTimeOf(range: InFlightRange, settings: SharePartitionSettin
   return dueTimeOf({ ...range, waitingSince: waitStartOf(range, settings) }, settings)
 }
 
+/** The ready range that has failed first. A loaded one without a time has failed before all others. */
+export function oldestRetry(ranges: readonly InFlightRange[], isReady: (range: InFlightRange) => boolean): InFlightRange | undefined {
+  const failedAt = ({ retry }: InFlightRange): Millis => retry?.since ?? -Infinity
+  let oldest: InFlightRange | undefined
+  for (const range of ranges) {
+    if (range.deliveryCount === 0 || !isReady(range)) continue
+    if (oldest === undefined || failedAt(range) < failedAt(oldest)) oldest = range
+  }
+  return oldest
+}
+
 export function copyOf(range: InFlightRange, settings: SharePartitionSettings): JobCopy {
   return {
     offset: range.firstOffset,

@@ -38,6 +38,7 @@
  * 10. The stored delivery count belongs to the record. The limit and the back-off add the attempts of earlier copies, but every record is
  *    delivered at least once.
  * 11. Where back-offs can be copied or deliveries have no limit, due retries and new records alternate, so neither starves the other.
+ *    Without a limit, the retry whose failure is oldest goes first, so no retry starves another.
  * 12. Without a delivery limit, a record in the log is complete only after a member has accepted or rejected it, or reported it as a gap.
  *
  * After each input the caller runs `takeWrite`, `takeFailures`, `takeDeadLetters` and `takeCopies`, and sets a timer for `deadline`.
@@ -61,7 +62,7 @@ import {
 } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
 import { classifyLoss, isSuspect, type Loss, LOSSES_KEPT_MS, NO_LOSSES, RECONNECT_MS } from './lost-workers.ts'
-import { copyOf, mayCopy, needsCopy, retryTimeOf, waitStartOf } from './retries.ts'
+import { copyOf, mayCopy, needsCopy, oldestRetry, retryTimeOf, waitStartOf } from './retries.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -277,9 +278,9 @@ export class SharePartition {
       if (undelivered !== undefined) return undelivered.firstOffset
       if (this.records.endOffset < readableEnd && this.mayExtend()) return this.records.endOffset
     }
-    for (const range of this.records.ranges) {
-      if (isOffered(range) && this.isDurable(range)) return range.firstOffset
-    }
+    const isReady = (range: InFlightRange): boolean => isOffered(range) && this.isDurable(range)
+    const next = (this.isUnlimited ? oldestRetry(this.records.ranges, isReady) : undefined) ?? this.records.ranges.find(isReady)
+    if (next !== undefined) return next.firstOffset
     return this.mayExtend() ? this.records.endOffset : null
   }
 
@@ -290,9 +291,10 @@ export class SharePartition {
     if (first === undefined || !this.mayAcquire(request)) return []
 
     for (const batch of request.batches) this.noteCopies(batch, now)
-    // These depend on `prefersNew`, which lasts for one fetch. That fetch skips the retries at the start of its first batch.
+    // These depend on `prefersNew`, which lasts for one fetch. That fetch skips the retries at the start of its first batch,
+    // as does one that starts at the oldest retry.
     const freeLocks = this.freeLocks()
-    const firstOffset = this.prefersNew ? Math.max(first.firstOffset, request.fetchOffset) : first.firstOffset
+    const firstOffset = this.prefersNew || this.isUnlimited ? Math.max(first.firstOffset, request.fetchOffset) : first.firstOffset
     this.prefersNew = false
     const freeCapacity = this.freeCapacity()
 
@@ -317,8 +319,7 @@ export class SharePartition {
     const acquired = this.lockBatches(request, batches, firstOffset, facts, now)
     assertWithinLimits(facts, acquired)
 
-    const hasOnlyRetries = acquired.length > 0 && acquired.every((it) => it.deliveryCount > 1)
-    this.prefersNew = hasOnlyRetries && this.mayAlternate(freeCapacity)
+    this.prefersNew = this.prefersNewAfter(acquired, freeCapacity)
     return acquired
   }
 
@@ -643,10 +644,12 @@ export class SharePartition {
    * Retries without a limit may never end, so new records cannot wait for that. Otherwise new records may precede due retries only while
    * their own failures can leave for the timer topic, and capacity remains for them.
    */
-  private mayAlternate(freeCapacity: number): boolean {
-    if (this.isUnlimited) return true
+  private prefersNewAfter(acquired: readonly AcquiredRecords[], freeCapacity: number): boolean {
+    const isRetry = (it: AcquiredRecords): boolean => it.deliveryCount > 1
+    if (this.isUnlimited) return acquired.some(isRetry)
+    const hasOnlyRetries = acquired.length > 0 && acquired.every(isRetry)
     const copiesBackoffs = this.settings.copiesBackoffs === true && this.settings.retryBackoffMs > 0
-    return copiesBackoffs && freeCapacity > CROWDED_RECORDS / 2
+    return hasOnlyRetries && copiesBackoffs && freeCapacity > CROWDED_RECORDS / 2
   }
 
   /** A note is about one job, so each noted offset gets a range of its own. A split changes no state, even in another member's range. */

@@ -133,6 +133,17 @@ test('a record that makes its consumer exit does not keep its neighbours from it
   group.assertRecovers()
 })
 
+test('a record that fails its whole fetch ends up in a fetch of its own', () => {
+  const group = new Group(500)
+  for (let fetches = 0; fetches < 600; fetches++, group.advance(backoffMaxMs)) {
+    // The back-offs have ended, so their jitter does not separate the records.
+    const offsets = group.fetch()
+    group.process(offsets, () => offsets.includes(7))
+  }
+  assert.equal(group.accepted.size, 499)
+  group.assertRecovers()
+})
+
 for (const isWorker of [false, true]) {
   test(`a record outlasts any number of expired locks of ${isWorker ? 'workers' : 'other clients'}`, () => {
     const group = new Group(1)

@@ -35,8 +35,8 @@ export const jobCopyMutants = [
     edits: [
       {
         file: 'coordinators/share/partition/share-partition.ts',
-        find: 'this.prefersNew = hasOnlyRetries &&',
-        replace: 'this.prefersNew = false &&',
+        find: 'return hasOnlyRetries &&',
+        replace: 'return false &&',
       },
     ],
     detectors: [{ test: 'coordinators/share/partition/retries.test.ts' }],

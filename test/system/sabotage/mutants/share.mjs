@@ -53,7 +53,13 @@ export const shareMutants = [
     name: 'a default group delivers all due retries first',
     history: 'Records that keep failing starve the new ones',
     rule: 'Q-6',
-    ...unlimited(partition, 'if (this.isUnlimited) return true', ''),
+    ...unlimited(partition, 'if (this.isUnlimited) return acquired.some(isRetry)', ''),
+  },
+  {
+    name: 'a default group retries the lowest offset first',
+    history: 'A slow consumer never gets past the records that keep failing',
+    rule: 'Q-6',
+    ...unlimited(partition, 'this.isUnlimited ? oldestRetry', 'false ? oldestRetry'),
   },
   {
     name: 'a default group has no back-off after a closed session',
