@@ -41,6 +41,7 @@ for (const isEarlier of [false, true]) {
     test(`a worker with ${right} waits for its queue on ${broker}, and then runs the earlier jobs`, async (t) => {
       if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
       const { world, client, run, codes, configure, until, create, allow } = await start()
+      // Such a broker has Kafka's default, which `queue create` replaces.
       if (isEarlier) await configure('group', 'jobs', { 'share.auto.offset.reset': 'latest' })
       await allow(right)
       await run(client.send('jobs', { value: 'early' }))
@@ -51,6 +52,7 @@ for (const isEarlier of [false, true]) {
       await allow('ALL')
       await configure('topic', 'jobs', { 'retention.ms': '-1', 'odradek.share.finished.retention.ms': '0' })
       await world.clock.advance(1_000)
+      if (isEarlier) await configure('group', 'jobs', { 'share.auto.offset.reset': 'earliest' })
       await create()
       await until(() => values.includes('early'))
       assert.equal(codes().includes('QUEUE_UNVERIFIED'), isEarlier && right === 'READ')
