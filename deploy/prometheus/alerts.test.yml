@@ -398,24 +398,6 @@ tests:
               summary: n1 has a transaction that blocks read_committed consumers
               runbook: docs/operations/alerts.md#kafkahangingtransaction
 
-  - name: KafkaRecordsPastRetention fires once for each topic, and ends after a backfill
-    interval: 1m
-    input_series:
-      - series: 'odradek_topic_records_past_retention_total{job="odradek",instance="n1",topic="orders"}'
-        values: 0x10 500x20
-      - series: 'odradek_topic_records_past_retention_total{job="odradek",instance="n1"}'
-        values: 0x10 500x20
-    alert_rule_test:
-      - { eval_time: 9m, alertname: KafkaRecordsPastRetention, exp_alerts: [] }
-      - eval_time: 15m
-        alertname: KafkaRecordsPastRetention
-        exp_alerts:
-          - exp_labels: { severity: warning, job: odradek, topic: orders }
-            exp_annotations:
-              summary: Topic orders receives records that are already past its retention
-              runbook: docs/operations/alerts.md#kafkarecordspastretention
-      - { eval_time: 25m, alertname: KafkaRecordsPastRetention, exp_alerts: [] }
-
   - name: KafkaConsumerGroupStuck ignores a group that commits
     interval: 1m
     input_series:

@@ -307,8 +307,6 @@ export const logEvents = {
       'The broker would have run out of memory, and forgot producers that may still retry. Raise its heap limit to that of the other brokers.',
     'hanging-transaction': 'A health check found an open transaction that no timeout has ended. It blocks `read_committed` consumers.',
     'offset-beyond-log-end': 'A health check found a group that will skip new records. Reset its offsets.',
-    'records-past-retention':
-      'A client has written records whose timestamps are older than `retention.ms`, as with timestamps in seconds. Retention can delete them at once.',
     'librdkafka-reconnect':
       'The broker closed a connection of a transactional librdkafka producer, so that it finds its group coordinator.',
     'kafkajs-forwarding-denied':

@@ -160,6 +160,12 @@ export interface Descriptors {
 /** A file is opened for reading and writing. `readOnly` also opens one without write permission, such as a snapshot that Kafka wrote. */
 export type OpenOptions = { readonly create: boolean } | { readonly create: false; readonly readOnly: true }
 
+export interface FileTimes {
+  /** Equals `modifiedAt` if the file system does not record it. */
+  readonly createdAt: Timestamp
+  readonly modifiedAt: Timestamp
+}
+
 /**
  * A file system. Calls that return no Promise complete synchronously in the page cache; the others use the thread pool. All of them throw
  * or reject with DiskError.
@@ -173,6 +179,9 @@ export interface Disk {
   isDirectory(path: string): boolean
   /** The size of an existing file, in bytes. */
   sizeOf(path: string): number
+  timesOf(path: string): FileTimes
+  /** Sets a file's modification time, if the file system allows it. No fsync is sure to cover it. */
+  setModifiedTime(path: string, time: Timestamp): void
   /** Creates the directory and its parents, unless it exists. */
   makeDirectory(path: string): void
   /** Removes all permissions of users outside the owner's group from a file or directory with credentials, if the file system allows it. */

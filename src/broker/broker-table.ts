@@ -30,7 +30,6 @@ import { describeProducersHandler } from './api/partitions/describe-producers.ts
 import { listOffsetsHandler } from './api/partitions/list-offsets.ts'
 import { offsetForLeaderEpochHandler } from './api/partitions/offset-for-leader-epoch.ts'
 import { produceHandler } from './api/produce/produce.ts'
-import { RecordsPastRetention } from './api/produce/records-past-retention.ts'
 import { describeSharePartitionsHandler } from './api/share/describe-share-partitions.ts'
 import { shareAcknowledgeHandler } from './api/share/share-acknowledge.ts'
 import { shareFetchHandler } from './api/share/share-fetch.ts'
@@ -68,7 +67,6 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
   const { transactions, shareState, shareRetention } = parts
   const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
-  const pastRetention = new RecordsPastRetention(ports)
   // No getters: V8 stores a literal that has one as a hash table, and every request reads these fields.
   const shared = {
     clock: ports.clock,
@@ -85,7 +83,6 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     appendQueues,
     verifier: parts.verifier,
     clientState,
-    pastRetention,
     clusterClock,
     decompressedBatchBytes: view.config.memory.decompressedBatchBytes,
     fetchIdleMaxWaitMs: view.config.fetchIdleMaxWaitMs,
@@ -105,7 +102,6 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     view,
     hosted,
     clientState,
-    pastRetention,
     offsetsBeyondEnd,
     shareRetention,
     queueMonitor: parts.queueMonitor,

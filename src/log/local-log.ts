@@ -25,6 +25,8 @@ import type { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
 import type { LoadedLog } from './log-loader.ts'
 import { epochFileName } from './recovery/epoch-file.ts'
+import { anyClock, ArrivalClock } from './segments/arrival-clock.ts'
+import type { ClockBounds, Instant } from './segments/arrival-times.ts'
 import { endBelow, positionOf } from './segments/lookup.ts'
 import { runNow } from './segments/scan.ts'
 import { relativeOffsetMax, Segment, segmentName, segmentSuffix, UndoError } from './segments/segment.ts'
@@ -137,10 +139,12 @@ export class LocalLog {
   /** Set once the log has a marker. See `originName`. */
   private originPath: string | null = null
   private hasWarnedOfOldFormat = false
+  private readonly arrivalClock: ArrivalClock
 
   constructor(ports: LogPorts, options: PartitionLogOptions, loaded: LoadedLog) {
     this.ports = ports
     this.options = options
+    this.arrivalClock = new ArrivalClock(ports.clock)
     this.config = options.config
     this.segmentList = loaded.segments
     this.epochs = loaded.epochs
@@ -292,25 +296,28 @@ export class LocalLog {
   /** Appends validated batches, and adds them to the tail for followers to fetch. Throws DiskError, UndoError. */
   appendAsLeader(records: Buffer, plan: AppendPlan, now: Timestamp, isLent: boolean): void {
     const baseOffset = this.end
-    this.append(records, plan, now)
+    this.append(records, plan, now, false)
     // A read of the tail crosses segments. With a gap, it could return more offsets than fit into one segment of a follower.
     if (this.end !== baseOffset + plan.recordCount) this.tail.clear()
     else if (isLent) this.tail.lend(baseOffset, this.end - 1, records)
     else this.tail.push(baseOffset, this.end - 1, records)
   }
 
-  /** Appends the validated prefix of `records`. With `mayCache`, batches without offset gaps go to the tail. Throws DiskError, UndoError. */
-  appendFetched(records: Buffer, plan: AppendPlan, now: Timestamp, mayCache: boolean): void {
+  /**
+   * Appends the validated prefix of `records`. `arrivedAt` is their arrival at another replica, or null if they count as new. With
+   * `mayCache`, batches without offset gaps go to the tail. Throws DiskError, UndoError.
+   */
+  appendFetched(records: Buffer, plan: AppendPlan, arrivedAt: Timestamp | null, mayCache: boolean): void {
     if (plan.batches.length === 0) return
     const baseOffset = this.end
     const valid = plan.bytes === records.length ? records : records.subarray(0, plan.bytes)
-    this.append(valid, plan, now)
+    this.append(valid, plan, arrivedAt ?? this.ports.clock.wall(), arrivedAt !== null)
     if (mayCache && this.end === baseOffset + plan.recordCount) this.tail.push(baseOffset, this.end - 1, valid)
     else this.tail.clear()
   }
 
   /** Writes the bytes first, and updates the state only after the write has succeeded. */
-  private append(records: Buffer, plan: AppendPlan, now: Timestamp): void {
+  private append(records: Buffer, plan: AppendPlan, now: Timestamp, isCopy: boolean): void {
     const first = plan.batches[0]
     const last = plan.batches.at(-1)
     assert(first !== undefined && last !== undefined && first.baseOffset >= this.end, 'an append starts at or after the log end offset')
@@ -322,7 +329,7 @@ export class LocalLog {
       this.active.append(records, plan.batches, this.config, written)
       this.options.onAppended?.(records.length, this.ports.clock.mono() - startedAt)
       this.options.shared.verified?.add(this, this.active, this.active.size - records.length, plan.batches)
-      this.active.modifiedAt = now
+      this.active.arrival.onAppend(now, startedAt, this.active.size === records.length, isCopy)
       this.end = last.lastOffset + 1
       this.updateEpochsAndProducers(records, plan)
     } catch (error) {
@@ -450,6 +457,7 @@ export class LocalLog {
     const { active } = this
     const { isChanged } = active.txnIndex
     active.seal(Math.min(this.end, this.producers.firstOpenTransaction))
+    active.saveArrival(this.ports.disk)
     if (isChanged && active.txnIndex.hasChecksumFile) this.directoryUnsynced = true
   }
 
@@ -657,6 +665,24 @@ export class LocalLog {
   }
 
   // Deleting old segments
+
+  /** The present, by the later of `agreedNow` and this broker's clock. Either can be behind, which would make arrivals too early. */
+  instantAt(agreedNow: Timestamp): Instant {
+    const { clock } = this.ports
+    return { wall: Math.max(agreedNow, clock.wall()), mono: clock.mono() }
+  }
+
+  /** Corrects the arrivals since the last call, and stores them. With null, this broker's clock is trusted. */
+  confirmArrivals(clusterTime: Timestamp | null): void {
+    this.saveArrivals(clusterTime === null ? anyClock : this.arrivalClock.read(clusterTime))
+  }
+
+  private saveArrivals(bounds: ClockBounds): void {
+    for (const segment of this.segments) {
+      segment.arrival.confirm(bounds)
+      segment.saveArrival(this.ports.disk)
+    }
+  }
 
   /**
    * The flushed offset does not follow, although data below the log start need not be durable. If a higher recovery point were
@@ -1173,6 +1199,7 @@ export class LocalLog {
     if (this.isClosed) return
     this.checkUsable()
     this.guarded(() => this.truncateChunks())
+    this.saveArrivals(this.arrivalClock.estimate())
     this.sealActive()
     if (this.end > 0 && this.snapshots.latest !== this.end) this.tryWriteSnapshot()
     if (this.end > 0 && this.active.size === 0) this.tryCreateIndexFiles()

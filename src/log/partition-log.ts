@@ -239,16 +239,16 @@ export class PartitionLog {
 
   /**
    * Appends batches with the offsets and epochs that the leader assigned. The first must start at or above the log end offset. CRCs are
-   * verified. A batch with an epoch above `maxEpoch` and all batches after it are skipped, as is an incomplete last batch.
+   * verified. A batch with an epoch above `maxEpoch` and all batches after it are skipped, as is an incomplete last batch. `arrivedAt` is the
+   * source's `arrivalOf` these records.
    */
-  appendAsFollower(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
+  appendAsFollower(records: Buffer, maxEpoch: Epoch, arrivedAt: Timestamp | null = null): FollowerOutcome {
     const { local } = this
     return local.guarded(() => {
-      const now = local.ports.clock.wall()
       const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, local.verifyChunkedCrcs(records))
       if (plan.kind === 'refused') return plan
       // Most followers serve no consumers. If such a follower becomes the leader, the others catch up from its files.
-      local.appendFetched(records, plan, now, local.tail.hasReaders)
+      local.appendFetched(records, plan, arrivedAt, local.tail.hasReaders)
       return this.outcomeOf(plan)
     })
   }
@@ -257,10 +257,9 @@ export class PartitionLog {
   appendUnchangedAsLeader(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
     const { local } = this
     return local.guarded(() => {
-      const now = local.ports.clock.wall()
       const plan = planMirroredAppend(records, local.logEndOffset, this.latestEpoch, maxEpoch)
       if (plan.kind === 'refused') return plan
-      local.appendFetched(records, plan, now, true)
+      local.appendFetched(records, plan, null, true)
       return this.outcomeOf(plan)
     })
   }
@@ -297,10 +296,10 @@ export class PartitionLog {
   }
 
   /** Like `writeChunkAsLeader`. CRCs are verified chunk by chunk, and the final append reports a mismatch. */
-  writeChunkAsFollower(records: Buffer, maxEpoch: Epoch, chunkBytes: number): boolean {
+  writeChunkAsFollower(records: Buffer, maxEpoch: Epoch, chunkBytes: number, arrivedAt: Timestamp | null = null): boolean {
     const { local } = this
     return local.guarded(() => {
-      const now = local.ports.clock.wall()
+      const now = arrivedAt ?? local.ports.clock.wall()
       if (!local.isWritingChunks(records)) {
         const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, true)
         if (plan.kind === 'refused' || plan.bytes < records.length) return true
@@ -471,6 +470,32 @@ export class PartitionLog {
     })
   }
 
+  /**
+   * Call this in each retention check, with the time of most brokers. It corrects the arrivals that this broker has dated by a
+   * wrong clock. With null, this broker's clock is trusted.
+   */
+  confirmArrivals(clusterTime: Timestamp | null): void {
+    this.local.guarded(() => this.local.confirmArrivals(clusterTime))
+  }
+
+  /** No record from `from` to before `until` arrived after this time. Null if one is recent, so that a copy can date them itself. */
+  arrivalOf(from: Offset, until: Offset): Timestamp | null {
+    const { local } = this
+    let latest: Timestamp | null = null
+    for (let i = local.segmentIndexFor(from); i <= local.segmentIndexFor(until - 1); i++) {
+      const confirmed = local.segments[i]?.arrival.confirmed ?? null
+      if (confirmed === null) return null
+      latest = Math.max(latest ?? confirmed, confirmed)
+    }
+    return latest
+  }
+
+  /** About when the first record of the local segment with `offset` arrived; -1 if the offset is not local. */
+  firstArrivalAt(offset: Offset): Timestamp {
+    const { local } = this
+    return offset < local.localLogStartOffset ? -1 : (local.segments[local.segmentIndexFor(offset)]?.arrival.first ?? -1)
+  }
+
   /** Whether only its uncommitted records keep retention from deleting the oldest segment. */
   isRetentionBlocked(highWatermark: Offset, now: Timestamp, limits: SegmentLimits): boolean {
     const { local } = this
@@ -484,18 +509,20 @@ export class PartitionLog {
     // Retention of a tiered log must count its remote segments, so tiered storage applies it.
     if (this.config.remoteStorageEnable) return false
     if (limits.retentionBytes >= 0 && excessBytes >= segment.size) return true
-    return limits.retentionMs >= 0 && now - segment.retentionTimestamp() > limits.retentionMs
+    return limits.retentionMs >= 0 && now - segment.retentionTimestamp(this.local.instantAt(now)) > limits.retentionMs
   }
 
   /** The segments before the active one that hold records, oldest first. */
-  closedSegments(): readonly ClosedSegment[] {
+  closedSegments(now = this.local.ports.clock.wall()): readonly ClosedSegment[] {
     const { local } = this
+    const instant = local.instantAt(now)
     const describe = (segment: Segment, i: number): ClosedSegment => ({
       baseOffset: segment.baseOffset,
       endOffset: local.segmentEnd(i),
       sizeBytes: segment.size,
       maxTimestamp: segment.maxTimestampEntry().timestamp,
-      retentionTimestamp: segment.retentionTimestamp(),
+      retentionTimestamp: segment.retentionTimestamp(instant),
+      recordTimestamp: segment.recordTimestamp(instant),
     })
     return local.guarded(() => local.segments.slice(0, -1).map(describe)).filter((it) => it.sizeBytes > 0)
   }
@@ -505,16 +532,28 @@ export class PartitionLog {
     return new SegmentExport(this.local, this.reader, this.txnIndexRepair, baseOffset)
   }
 
-  /** The segments below this offset breach local.retention.ms or local.retention.bytes. They may include the active segment. */
+  /**
+   * The segments below this offset breach local.retention.ms or local.retention.bytes. They may include the active segment. The age counts
+   * from the timestamps, so a restore of old records does not fill the disk.
+   */
   localRetentionOffset(now: Timestamp, limits: Pick<LogConfig, 'localRetentionMs' | 'localRetentionBytes'> = this.config): Offset {
+    const instant = this.local.instantAt(now)
+    const { localRetentionMs: retentionMs, localRetentionBytes: retentionBytes } = limits
+    return this.firstOffsetWithin({ retentionMs, retentionBytes }, (segment) => now - segment.recordTimestamp(instant))
+  }
+
+  /** Like `localRetentionOffset`, for retention.ms and retention.bytes of a log without remote segments. */
+  retentionOffset(now: Timestamp, limits: SegmentLimits): Offset {
+    const instant = this.local.instantAt(now)
+    return this.firstOffsetWithin(limits, (segment) => now - segment.retentionTimestamp(instant))
+  }
+
+  private firstOffsetWithin({ retentionMs, retentionBytes }: SegmentLimits, ageOf: (segment: Segment) => Millis): Offset {
     const { local } = this
-    const { localRetentionBytes, localRetentionMs } = limits
     return local.guarded(() => {
-      let excessBytes = localRetentionBytes < 0 ? 0 : local.sizeBytes - localRetentionBytes
+      let excessBytes = retentionBytes < 0 ? 0 : local.sizeBytes - retentionBytes
       for (const segment of local.segments) {
-        // A record with a future timestamp must not keep its segment, and all later ones, on the disk.
-        const timestamp = segment.retentionTimestamp()
-        const isExpired = localRetentionMs >= 0 && now - (timestamp > now ? segment.modifiedAt : timestamp) > localRetentionMs
+        const isExpired = retentionMs >= 0 && ageOf(segment) > retentionMs
         if (segment.size > Math.max(0, excessBytes) && !isExpired) return segment.baseOffset
         excessBytes -= segment.size
       }

@@ -21,6 +21,8 @@ export interface ClosedSegment {
   readonly maxTimestamp: Int64
   /** The time from which retention is measured. */
   readonly retentionTimestamp: Timestamp
+  /** The time from which local retention and the copy lag are measured. */
+  readonly recordTimestamp: Timestamp
 }
 
 /** The segment was deleted or truncated, or its log was closed. */
@@ -93,6 +95,11 @@ export class SegmentExport {
       log.tryWriteSnapshot(endOffset, producers)
       return encodeProducers(producers.list())
     })
+  }
+
+  /** The last arrival of a record, or null if it is not confirmed yet. */
+  arrivedAt(): Timestamp | null {
+    return this.segment.arrival.confirmed
   }
 
   /** The leader epochs from the log start to the end of the segment. */

@@ -8,7 +8,6 @@ export const clientFindingKinds = [
   'producer-state-lost',
   'hanging-transaction',
   'offset-beyond-log-end',
-  'records-past-retention',
   'share-records-expiring',
   'share-records-lost',
   'share-partition-stalled',

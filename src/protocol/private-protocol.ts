@@ -650,6 +650,11 @@ export const privateFields = {
     sender: 'mirror link or tool',
     meaning: "The ACLs are copies, so the broker accepts a group's DENY. It grants no right.",
   },
+  ArrivalTime: {
+    messages: ['FetchResponse'],
+    sender: 'broker',
+    meaning: 'When the records arrived in the partition, so that their retention does not restart on a new replica.',
+  },
 } as const satisfies Record<keyof typeof privateTags, FieldDescription>
 
 /** In key order. Their keys, schemas and access rules are in apis.ts. */

@@ -111,4 +111,5 @@ export const privateTags = {
   TransferReadiness: 23_830,
   CopiedAcls: 23_901,
   RevokeEligibility: 23_910,
+  ArrivalTime: 23_930,
 } as const

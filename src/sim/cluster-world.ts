@@ -187,6 +187,7 @@ export class ClusterWorld {
       const disk = new MemoryDisk()
       this.format(disk, config)
       const clock = new SkewedClock(this.clock, options.rateOf?.(id) ?? 1)
+      disk.wallTime = () => Math.floor(clock.wall())
       this.nodes.set(id, { id, disk, config, clock, diskDelayMs: () => 0, incarnation: null })
     }
   }

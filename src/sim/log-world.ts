@@ -99,6 +99,7 @@ export class LogWorld {
 
   constructor(config: Partial<LogConfig> = {}, disk: MemoryDisk = new MemoryDisk()) {
     this.disk = disk
+    disk.wallTime = () => this.clock.wall()
     disk.makeDirectory('logs')
     void disk.syncDirectory('')
     this.config = { ...defaultLogConfig, segmentBytes: 4096, indexIntervalBytes: 256, ...config }

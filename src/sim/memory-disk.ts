@@ -1,6 +1,7 @@
 import { bufferToSend, watchSent } from './sent-memory.ts'
 import { assert } from '../base/assert.ts'
-import type { Disk, File } from '../base/ports.ts'
+import type { Disk, File, FileTimes } from '../base/ports.ts'
+import type { Timestamp } from '../base/units.ts'
 import { DiskError, isOutOfFiles } from '../base/ports.ts'
 import type { Prng } from '../base/prng.ts'
 import { DescriptorShortage } from '../log/descriptors/descriptor-shortage.ts'
@@ -67,6 +68,8 @@ export class MemoryDisk implements Disk {
   onChange: (action: DiskAction, path: string, sectors: number) => void = () => undefined
   /** The latency of fsyncs, instead of `completion`. Null on a fast disk. */
   slowSyncs: SlowSyncs | null = null
+  /** The machine's clock, for the times of files. */
+  wallTime: () => Timestamp = () => 0
   private generation = 0
   private boots = 1
   private crashAt = Infinity
@@ -128,7 +131,7 @@ export class MemoryDisk implements Disk {
     if (node === undefined) {
       if (!options.create) throw new DiskError('ENOENT', path, 'open')
       this.beforeChange('create', path)
-      const file = new MemoryFile()
+      const file = new MemoryFile(this.wallTime())
       directory.change((entries) => entries.set(name, file))
       node = file
     }
@@ -158,6 +161,19 @@ export class MemoryDisk implements Disk {
     const node = this.find(path)
     if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', path, 'stat')
     return node.size
+  }
+
+  timesOf(path: string): FileTimes {
+    this.count('timesOf')
+    const node = this.fileAt(path)
+    if (node === undefined) throw new DiskError('ENOENT', path, 'stat')
+    return { createdAt: node.createdAt, modifiedAt: node.modifiedAt }
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    this.count('setModifiedTime')
+    const node = this.fileAt(path)
+    if (node !== undefined && this.changes < this.crashAt) node.modifiedAt = time
   }
 
   makeDirectory(path: string): void {
@@ -360,6 +376,7 @@ export class MemoryDisk implements Disk {
       const content = Buffer.concat(buffers)
       this.tear(node, position, content)
       this.beforeChange('write', path, sectorsOf(position, content.length))
+      node.onWritten(this.wallTime())
       this.writeWithinSpace(path, node, position, content)
     }
     const read = (position: number, into: Buffer): number => {
@@ -400,6 +417,7 @@ export class MemoryDisk implements Disk {
       truncate: (size) => {
         check()
         this.beforeChange('truncate', path)
+        node.onWritten(this.wallTime())
         node.truncate(size)
       },
       sync: async () => {

@@ -1,4 +1,5 @@
 import type { Prng } from '../base/prng.ts'
+import type { Timestamp } from '../base/units.ts'
 
 /** The unit of atomic writes: a write may tear between sectors, but never inside one. */
 export const sectorBytes = 512
@@ -21,6 +22,10 @@ export interface MarkedBytes {
  * beyond the durable size is zeros.
  */
 export class MemoryFile {
+  readonly createdAt: Timestamp
+  modifiedAt: Timestamp
+  /** A power loss undoes a modification time that a program has set. */
+  private writtenAt: Timestamp
   private bytes: Buffer = Buffer.alloc(0)
   private length = 0
   private durableLength = 0
@@ -31,6 +36,17 @@ export class MemoryFile {
   /** Fsyncs are numbered, so that one that completes after a later one is ignored. */
   private syncsBegun = 0
   private newestEnded = 0
+
+  constructor(createdAt: Timestamp = 0) {
+    this.createdAt = createdAt
+    this.modifiedAt = createdAt
+    this.writtenAt = createdAt
+  }
+
+  onWritten(now: Timestamp): void {
+    this.modifiedAt = now
+    this.writtenAt = now
+  }
 
   get size(): number {
     return this.length
@@ -135,6 +151,7 @@ export class MemoryFile {
 
   /** Simulates a power loss: each unsynced sector, and the new size, may or may not have reached the disk. */
   crash(prng: Prng): void {
+    this.modifiedAt = this.writtenAt
     const cachedLength = this.length
     const size = prng.pick([this.durableLength, cachedLength, prng.between(0, Math.max(cachedLength, this.durableLength))])
     const survives = survival(prng)

@@ -3,7 +3,7 @@ import { batchHeader, buildBatch, recordsOf } from '../rig/build.mjs'
 
 const hour = 3_600_000
 const megabyte = 1 << 20
-/** One fixed time for all sequences. Retention limits are hours long, so the duration of a run does not matter. */
+/** One fixed time for all sequences. No retention limit is near the age of a record, so the duration of a run does not matter. */
 const now = Math.floor(Date.now() / 1000) * 1000
 
 /** mulberry32 @param {number} seed */
@@ -32,7 +32,8 @@ const kinds = [
 /** Configuration changes; `null` restores the default. */
 const changes = [
   ['retention.bytes', [-1, megabyte, 2 * megabyte, 1, 0, null]],
-  ['retention.ms', [-1, 3 * hour, 30 * hour, null]],
+  // Odradek counts a record's age from its arrival, so only limits that delete all records or none have the same effect as in Kafka.
+  ['retention.ms', [-1, 1, 100 * hour, null]],
   ['segment.bytes', [megabyte, 2 * megabyte]],
   ['segment.ms', [hour, 10 * hour, null]],
   ['max.message.bytes', [2000, null]],

@@ -169,6 +169,7 @@ const pinnedTags = {
   GroupProgress: 22_711,
   LastingCause: 23_900,
   CopiedAcls: 23_901,
+  ArrivalTime: 23_930,
 }
 
 const src = join(root, 'src')

@@ -39,5 +39,5 @@ export function restoreCommand(url: string, name: string, backupId: string, newN
 
 /** Completes the command that restores a drop. A shortened retention would delete the records again, by their age or by size. */
 export function dropCommand({ kind }: StoredDrop, command: string): string {
-  return kind === 'retention' ? `${command} --keep-expired -c retention.bytes=-1` : command
+  return kind === 'retention' ? `${command} -c retention.ms=-1 -c retention.bytes=-1` : command
 }

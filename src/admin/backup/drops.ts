@@ -7,7 +7,7 @@
 //
 // Beyond that:
 // - Records that were written and deleted between two backups are in none.
-// - A clock that is behind makes expiry a drop. One that is ahead hides a deletion under a limited retention, as a missing timestamp does.
+// - A clock that is behind makes expiry a drop. One that is ahead hides a deletion under a limited retention, as a missing or old timestamp does.
 // - A leader knows only its own deletions of finished jobs. After a failover, those of the previous leader can be a drop.
 import { assert } from '../../base/assert.ts'
 import { sum } from '../../base/lists.ts'

@@ -30,7 +30,6 @@ test('encrypted records are unreadable in the store, and a change is detected de
   assert.throws(() => cipherOf(backup, 'second'), /does not open/)
   const reader = new Repository(at.store, at.deps, cipherOf(backup, 'first'))
   assert.equal(String(await at.run(reader.readObject(object))), `${backup.id} from 0`)
-  assert.equal(String(await at.run(reader.readUnchecked(object, 8))), backup.id.slice(0, 8))
   await assert.rejects(at.run(reader.readObject({ ...object, nextOffset: 11 })), /fails authentication/)
   stored.writeUInt8(stored.readUInt8(30) ^ 1, 30)
   await at.run(at.store.put(object.key, stored))

@@ -5,7 +5,7 @@ import type { Entropy } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { decrypt, deriveKey, encrypt, type Encrypted } from '../../network/security/passphrase-encryption.ts'
 
-export const saltBytes = 24
+const saltBytes = 24
 const tagBytes = 16
 /** Encryption adds this to each piece. */
 export const cipherOverheadBytes = saltBytes + tagBytes
@@ -92,11 +92,6 @@ export class RecordCipher {
     } catch {
       return null
     }
-  }
-
-  /** Decrypts the start of an object without authenticating it. */
-  decryptUnchecked(start: Buffer): Buffer {
-    return this.decipherOf(start).update(start.subarray(saltBytes))
   }
 
   private derive(label: 'check' | 'object' | 'header', bytes: Buffer): Buffer {

@@ -27,7 +27,7 @@ import {
   sha256Of,
 } from './manifest.ts'
 import { PackCache } from './packs.ts'
-import { RecordCipher, saltBytes } from './record-cipher.ts'
+import { RecordCipher } from './record-cipher.ts'
 
 export interface BackupDeps extends RetryDeps {
   readonly ports: Pick<PeerPorts, 'clock' | 'entropy' | 'sha256'>
@@ -188,13 +188,6 @@ export class Repository {
       throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
     }
     return this.read(key, decode, download)
-  }
-
-  /** The first bytes of an object, for estimates only. */
-  readUnchecked({ key, sizeBytes, pack }: BackupObject, length: number): Promise<Buffer> {
-    const range = { start: pack?.start ?? 0, length: Math.min(length + (this.cipher === null ? 0 : saltBytes), sizeBytes) }
-    const download = () => this.store.get(key, range)
-    return this.read(key, (bytes) => this.cipher?.decryptUnchecked(bytes) ?? bytes, download)
   }
 
   /** Without the CPU's SHA instructions, hashing an object takes longer than fetching and writing it, so it runs on another thread. */

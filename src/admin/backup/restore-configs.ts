@@ -5,6 +5,7 @@ import { hasCode } from '../../network/client/admin-error.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { keepsRecords } from '../../protocol/queues/part-configs.ts'
 import { isRestorableKey, type NewCluster } from '../restore-engine/new-cluster.ts'
+import { expiresByAge } from '../restore-engine/retention.ts'
 import { sendCreation } from '../topic-changes.ts'
 import type { BackupTopic } from './manifest.ts'
 
@@ -15,7 +16,7 @@ export interface TopicOverrides {
 }
 
 const minIsrKey = 'min.insync.replicas'
-const retentionKeys = ['retention.ms', 'odradek.share.finished.retention.ms']
+const finishedKey = 'odradek.share.finished.retention.ms'
 
 /** The keys of the overrides that would delete records which the topic's stored settings keep. */
 export function deletingKeys(source: BackupTopic, { configs = [] }: TopicOverrides): string[] {
@@ -26,7 +27,7 @@ export function deletingKeys(source: BackupTopic, { configs = [] }: TopicOverrid
   return deleting.map((it) => it.name)
 }
 
-/** The controller validates the result. `retentions` has the settings that delete the topic's records by their age. */
+/** The controller validates the result. */
 export async function planTopicSettings(
   client: AdminClient,
   cluster: NewCluster,
@@ -71,7 +72,7 @@ export async function planTopicSettings(
     warnings.push(`Its ${minIsrKey} is lowered from ${effective.get(minIsrKey)} to ${replicationFactor}.`)
     own.set(minIsrKey, String(replicationFactor))
   }
-  const deletes = effective.get('cleanup.policy')?.includes('delete') === true
-  const retentions = retentionKeys.map((key) => ({ key, ms: Number(effective.get(key) ?? -1) })).filter((it) => deletes && it.ms >= 0)
-  return { replicationFactor, configs: configs(), retentions, warnings }
+  if (Number(effective.get(finishedKey) ?? -1) >= 0)
+    warnings.push(`It deletes finished jobs by their timestamps. To keep old ones, pass -c ${finishedKey}=-1 on the first attempt.`)
+  return { replicationFactor, configs: configs(), expiresByAge: expiresByAge(effective), warnings }
 }

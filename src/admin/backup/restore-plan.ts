@@ -18,7 +18,6 @@ import { liveBrokers } from '../broker-settings.ts'
 import { type CheckOptions, checkTopics } from '../restore-engine/checks.ts'
 import type { Finding } from '../restore-engine/findings.ts'
 import { isPending, type NewCluster, readCluster } from '../restore-engine/new-cluster.ts'
-import { configsWith, type Expiry, expiryWarnings } from '../restore-engine/retention.ts'
 import { counted } from '../counted.ts'
 import { detectingUnreadable } from './damage.ts'
 import { findHoles, holesOf, holeWarnings, missingObjectFindings } from './holes.ts'
@@ -29,7 +28,6 @@ import type { RecordCipher } from './record-cipher.ts'
 import type { BackupHole, RestoredPartition } from './read-batches.ts'
 import { Repository } from './repository.ts'
 import { deletingKeys, planTopicSettings, type TopicOverrides } from './restore-configs.ts'
-import { expiryOf } from './restore-expiry.ts'
 import { nodeRightsFindings } from './restore-node-rights.ts'
 import { checkRenamedQueues, existingQueueAdvice, restoredNames } from './restore-queues.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
@@ -64,7 +62,7 @@ export interface PlannedBackupTopic extends Omit<RestoredTopic, 'leaderEpoch'> {
   readonly sourceName: string
   readonly state: 'new' | 'interrupted' | 'restored'
   readonly sizeBytes: number
-  readonly expiry: Expiry | null
+  readonly expiresByAge: boolean
   /** The keys of `configs` in the options that do not apply, because they would delete a queue's jobs. */
   readonly exemptKeys: readonly string[]
   readonly partitions: readonly RestoredPartition[]
@@ -163,15 +161,12 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     const exemptKeys = ofQueues.has(source.name) ? deletingKeys(source, options) : []
     // A retention or cleanup policy for the other topics would delete schemas.
     const overrides = { ...options, configs: options.configs?.filter((it) => !isRegistry(target) && !exemptKeys.includes(it.name)) }
-    const { retentions, ...shape } =
+    const shape =
       state === 'new'
         ? await planTopicSettings(client, cluster, name, source, overrides)
-        : { replicationFactor: source.replicationFactor, configs: [], retentions: [], warnings: [] }
+        : { replicationFactor: source.replicationFactor, configs: [], expiresByAge: false, warnings: [] }
     if (state === 'interrupted') shape.warnings.push('It keeps the settings and replicas of the first attempt.')
     if (exemptKeys.length > 0) shape.warnings.push(`It ignores -c for ${exemptKeys.join(', ')}, which would delete a queue's jobs.`)
-    const isNamed = patterns.includes(source.name) || renames.has(source.name)
-    const expiry = await expiryOf(repository, source.partitions, { retentions, now: cluster.now, isNamed })
-    shape.warnings.push(...expiryWarnings(expiry, options))
     return {
       name,
       sourceName: source.name,
@@ -180,8 +175,6 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       sourceTopicId,
       partitionCount: source.partitions.length,
       ...shape,
-      configs: configsWith(expiry, shape.configs, options),
-      expiry,
       exemptKeys,
       sizeBytes: sum(objectsOf([source]), (it) => it.sizeBytes),
       partitions: source.partitions,

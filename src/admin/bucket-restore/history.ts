@@ -20,7 +20,6 @@ export interface PartitionHistory extends History {
   readonly lostEpochs: readonly Epoch[]
   readonly sizeBytes: number
   /** The lowest and the highest of the segments' maximum timestamps. */
-  readonly oldestTimestamp: Timestamp | null
   readonly newestTimestamp: Timestamp | null
 }
 
@@ -55,7 +54,6 @@ export function historyOf(listing: PartitionListing, newest: History): Partition
     lostEpochs,
     holes,
     sizeBytes,
-    oldestTimestamp: times[0] ?? null,
     newestTimestamp: times.at(-1) ?? null,
   }
 }

@@ -8,7 +8,7 @@ import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { type CheckOptions, checkTopics } from '../restore-engine/checks.ts'
 import type { Finding } from '../restore-engine/findings.ts'
 import { isRestorableKey, type NewCluster, readCluster, type TopicState } from '../restore-engine/new-cluster.ts'
-import { configsWith, type Expiry, expiryWarnings, retentionKey } from '../restore-engine/retention.ts'
+import { expiresByAge } from '../restore-engine/retention.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
 import { holesText, type PartitionHistory } from './history.ts'
 import { type Selection, selectTopics } from './selection.ts'
@@ -45,20 +45,19 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
   const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId, options.history), cluster, options)
   const planned = topics.map(async ({ topic, otherIds }) => {
     const plan = planTopic(topic, await bucket.histories(topic, options.lostHistory), cluster, options)
-    const expiry = expiryOf(plan, cluster, options)
-    const warnings = [
-      ...warningsOf(plan, topic, cluster),
-      ...expiryWarnings(expiry, options),
-      ...lostHistoryWarnings(plan.partitions, options),
-    ]
+    const warnings = [...warningsOf(plan, topic, cluster), ...lostHistoryWarnings(plan.partitions, options)]
     if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
     const others = bucket.otherHistories.get(clusterId) ?? []
     if (others.length > 0) warnings.push(`The bucket has other histories of this cluster, for --history: ${others.join(', ')}.`)
     const { groupOffsets } = options.lostHistory === undefined ? await bucket.offsets(topic) : plan
-    return { ...plan, configs: configsWith(expiry, plan.configs, options), groupOffsets, warnings, expiry }
+    return { ...plan, groupOffsets, warnings }
   })
   const plans = await Promise.all(planned)
-  const checked = plans.map((it) => ({ ...it, partitionBytes: it.partitions.map(({ sizeBytes }) => sizeBytes) }))
+  const checked = plans.map((it) => ({
+    ...it,
+    partitionBytes: it.partitions.map(({ sizeBytes }) => sizeBytes),
+    expiresByAge: expiresByAge(new Map(it.configs.map(({ name, value }) => [name, value]))),
+  }))
   return { clusterId, topics: plans, findings: await checkTopics(client, checked, options) }
 }
 
@@ -112,15 +111,4 @@ function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTop
   if (object === null) yield 'Its settings and group offsets are lost, so its retention is unlimited. Check its partition count.'
   else if (replicationFactor < object.replicationFactor) yield `It had ${object.replicationFactor} replicas, and gets ${replicationFactor}.`
   if (!cluster.hasTiering) yield "This cluster has no tiered storage, so all records stay on the brokers' disks."
-}
-
-function expiryOf(
-  { name, state, configs, partitions }: Omit<PlannedTopic, 'warnings'>,
-  { now }: NewCluster,
-  options: PlanOptions,
-): Expiry | null {
-  const ms = Number(configs.find((it) => it.name === retentionKey)?.value ?? -1)
-  if (state !== 'new' || !(ms >= 0) || partitions.every((it) => (it.oldestTimestamp ?? Infinity) >= now - ms)) return null
-  const isTotal = partitions.every((it) => (it.newestTimestamp ?? -Infinity) < now - ms)
-  return { exceeded: [{ key: retentionKey, ms }], isTotal, isNamed: options.topics?.includes(name) === true }
 }

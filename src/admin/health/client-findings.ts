@@ -22,8 +22,6 @@ const wordings: Readonly<Record<ClientFinding['kind'], Wording>> = {
     `On broker ${broker}, a transaction${place} has outlived ${setting}, and blocks read_committed consumers. Find it with "odradek cluster transaction find-hanging".`,
   'offset-beyond-log-end': (_broker, groupId, place) =>
     `Group ${quoted(groupId)} has committed offsets beyond the end of the log${place}, and will skip new records. Stop its consumers, and run "odradek group reset".`,
-  'records-past-retention': (broker, setting, place) =>
-    `In the last hour, broker ${broker} has accepted records${place} with timestamps older than ${setting}, so retention can delete them at once. Its log names the client in records-past-retention. Send timestamps in milliseconds, or raise retention.ms for a backfill.`,
   'share-records-expiring': (_broker, groupId, place) =>
     `Share group ${quoted(groupId)} has unfinished records${place} that retention will delete: they have used half of it. Add consumers, or raise the topic's retention.ms and retention.bytes.`,
   'share-partition-stalled': (_broker, subject, place) => {
@@ -41,7 +39,6 @@ const wordings: Readonly<Record<ClientFinding['kind'], Wording>> = {
 const warningKinds: ReadonlySet<string> = new Set([
   'producer-state-evicted',
   'offset-beyond-log-end',
-  'records-past-retention',
   'share-records-expiring',
   'share-records-lost',
   'share-partition-stalled',

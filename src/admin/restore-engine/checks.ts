@@ -12,9 +12,11 @@ import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { diskFindings, type SpaceOptions } from './disk-space.ts'
 import { type Finding, warnIfUnchecked } from './findings.ts'
 import type { TopicState } from './new-cluster.ts'
-import { type Expiry, retentionFindings, type RetentionOptions } from './retention.ts'
+import { retentionFindings } from './retention.ts'
 
-export interface CheckOptions extends SpaceOptions, RetentionOptions {
+export interface CheckOptions extends SpaceOptions {
+  /** These replace the stored settings. */
+  readonly configs?: RestoredTopic['configs'] | undefined
   readonly skipActiveGroups?: boolean | undefined
 }
 
@@ -23,7 +25,7 @@ export interface CheckedTopic extends Pick<RestoredTopic, 'name' | 'replicationF
   /** By partition number. */
   readonly partitionBytes: readonly number[]
   readonly groupOffsets: readonly { readonly group: string }[]
-  readonly expiry: Expiry | null
+  readonly expiresByAge: boolean
   /** The keys of `-c` that must not be applied to this topic. */
   readonly exemptKeys?: readonly string[]
 }
@@ -34,12 +36,14 @@ export async function checkTopics(client: AdminClient, topics: readonly CheckedT
   const fresh = topics.filter((it) => it.state === 'new')
   const begun = topics.filter((it) => it.state === 'interrupted' || it.state === 'restored')
   const pending = [...fresh, ...begun.filter((it) => it.state === 'interrupted')]
+  const expiring = fresh.filter((it) => it.expiresByAge).map((it) => it.name)
   const checks = await Promise.all([
     warnIfUnchecked('active-groups', 'whether consumers are running', groupFindings(client, fresh, options)),
     warnIfUnchecked('ignored-settings', 'the settings of the earlier attempt', ignoredSettings(client, begun, options)),
     warnIfUnchecked('disk-space', 'the free disk space', storageFindings(client, pending, options)),
+    warnIfUnchecked('retention', 'whether all brokers keep records with old timestamps', retentionFindings(client, expiring)),
   ])
-  return [...checks.flat(), ...retentionFindings(topics, options), ...localStateFindings(pending)]
+  return [...checks.flat(), ...localStateFindings(pending)]
 }
 
 /** Members that have joined since an interrupted attempt have their offsets already, so only new topics count. */
@@ -70,7 +74,6 @@ async function ignoredSettings(client: AdminClient, topics: readonly CheckedTopi
     if (names.length > 0) findings.push({ kind: 'ignored-settings', isRefusal: false, cause, remedy })
   }
   const names = topics.map((it) => it.name).filter((it) => it !== SCHEMAS_TOPIC)
-  if (options.keepExpired === true) add('--keep-expired', names, 'retention.ms=-1')
   if (keys.length === 0 || names.length === 0) return findings
   const described = await describeConfigs(
     client,

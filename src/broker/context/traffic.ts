@@ -17,7 +17,6 @@ const slots = {
   fetchRequests: 10,
   failedProduceRequests: 11,
   failedFetchRequests: 12,
-  recordsPastRetention: 13,
 } as const
 
 export type TrafficCounter = keyof typeof slots
@@ -81,10 +80,6 @@ export class Traffic {
   onLeaderAppend(bytes: number, records: number): void {
     this.add(slots.bytesIn, bytes)
     this.add(slots.recordsIn, records)
-  }
-
-  onAppendPastRetention(records: number): void {
-    this.add(slots.recordsPastRetention, records)
   }
 
   onFollowerAppend(bytes: number, isReassignment: boolean): void {

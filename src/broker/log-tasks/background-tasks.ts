@@ -9,8 +9,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures, type TaskTarget } from '../log-dirs/task-failures.ts'
-import type { RetentionLimits } from '../retention/agreed-limits.ts'
-import type { RetentionAgreement } from '../retention/retention-agreement.ts'
+import type { Agreement, RetentionAgreement } from '../retention/retention-agreement.ts'
 
 export interface BackgroundTasksOptions {
   /** `replica.high.watermark.checkpoint.interval.ms` */
@@ -52,7 +51,7 @@ const taskTitles = {
 } as const
 
 type Task = keyof typeof taskTitles
-type PartitionWork = (partition: HostedPartition, agreed: RetentionLimits | null) => void
+type PartitionWork = (partition: HostedPartition, agreed: Agreement | null) => void
 
 /** Runs the periodic tasks: checkpoints, retention, producer id expiry, closing idle files, and removing deleted logs. */
 export class BackgroundTasks {
@@ -99,6 +98,11 @@ export class BackgroundTasks {
 
   applyRetention(partitions = [...this.hosted.all()]): Promise<void> {
     return this.eachPartition('retention', partitions, (it, limits) => this.retain(it, limits))
+  }
+
+  /** A test has moved the clocks of all brokers, which must age the latest records too. */
+  skipTime(): void {
+    for (const { log, directory } of this.hosted.all()) if (directory.failure === null && log.failure === null) log.confirmArrivals(null)
   }
 
   expireProducers(): Promise<void> {
@@ -187,8 +191,9 @@ export class BackgroundTasks {
   /**
    * Rolling a segment needs disk space, but deleting one does not. A partition that cannot roll must not keep others from freeing space.
    */
-  private retain(partition: HostedPartition, agreed: RetentionLimits | null): void {
+  private retain(partition: HostedPartition, agreed: Agreement | null): void {
     try {
+      if (agreed !== null && agreed.clusterTime !== null) partition.log.confirmArrivals(agreed.clusterTime)
       // Segments below the log start offset need no agreement.
       this.deleteOld(partition, agreed ?? { now: this.clock.wall(), retentionMs: -1, retentionBytes: -1 })
     } catch (error) {

@@ -200,14 +200,14 @@ test('old timestamps cause neither a roll at every check nor an overdue cleaning
 
 for (const deletion of ['retention', 'DeleteRecords'])
   test(`a slow pass ends while ${deletion} deletes segments, and does not delay that`, async () => {
-    const retentionMs = 600_000
     const configs = {
       'cleanup.policy': 'compact,delete',
       'segment.ms': '500',
-      'retention.ms': String(deletion === 'retention' ? retentionMs : -1),
+      'retention.ms': String(deletion === 'retention' ? 0 : -1),
     }
     const { world, write } = await startWith(configs, { 'log.cleaner.io.max.bytes.per.second': '20000' })
-    const first = wallOf(world) - retentionMs
+    // One record expires in each second.
+    const first = wallOf(world)
     for (let i = 0; i < 50; i++) await write([`a=${'x'.repeat(1_000)}`], first + 1_000 * i)
     for (let offset = 1; offset <= 15; offset++) {
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset }] }]

@@ -96,6 +96,7 @@ export class LogDirManager {
 
   /** Runs retention, producer id expiry and compaction once, ahead of their schedule. */
   async runTimedTasks(): Promise<void> {
+    this.tasks.skipTime()
     await this.tasks.applyRetention()
     await this.tasks.expireProducers()
     await this.cleaner.cleanNow()

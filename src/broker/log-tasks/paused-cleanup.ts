@@ -44,9 +44,8 @@ export function pausedCleanupFindings(context: Context, partitions: Iterable<Hos
 function retainedFrom({ ports }: Context, partition: HostedPartition, config: TopicConfig, tieredStart: TieredStart): Offset {
   const { log, replica } = partition
   try {
-    const limits = { localRetentionMs: config.retentionMs, localRetentionBytes: config.retentionBytes }
     if (log.logStartOffset < log.localLogStartOffset) return tieredStart(partition, config) ?? log.logStartOffset
-    return Math.min(log.localRetentionOffset(ports.clock.wall(), limits), replica.highWatermark)
+    return Math.min(log.retentionOffset(ports.clock.wall(), config), replica.highWatermark)
   } catch (error) {
     // The directory reports its own failure.
     if (!(error instanceof DiskError)) throw error

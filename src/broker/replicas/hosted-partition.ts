@@ -312,14 +312,14 @@ export class HostedPartition implements Sleeper {
     return this.log.writeChunkAsLeader(records, this.replica.leaderEpoch, now, pieceBytes)
   }
 
-  writeAheadAsFollower(records: Buffer, epoch: Epoch, pieceBytes: number): boolean {
+  writeAheadAsFollower(records: Buffer, epoch: Epoch, pieceBytes: number, arrivedAt: Timestamp | null = null): boolean {
     if (this.isLeader || this.directory.isFull || this.startInsideBatch(records) !== null) return true
-    return this.log.writeChunkAsFollower(records, epoch, pieceBytes)
+    return this.log.writeChunkAsFollower(records, epoch, pieceBytes, arrivedAt)
   }
 
   /** Appends the records of a fetch response from leader epoch `epoch`. @throws DiskError, with nothing changed */
-  appendAsFollower(records: Buffer, epoch: Epoch): FollowerOutcome {
-    const outcome = this.appendFetched(records, () => this.log.appendAsFollower(records, epoch))
+  appendAsFollower(records: Buffer, epoch: Epoch, arrivedAt: Timestamp | null = null): FollowerOutcome {
+    const outcome = this.appendFetched(records, () => this.log.appendAsFollower(records, epoch, arrivedAt))
     if (outcome.kind !== 'appended' || outcome.batches === 0) return outcome
     this.traffic.onFollowerAppend(outcome.bytes, this.isAdding)
     this.stepAppended()

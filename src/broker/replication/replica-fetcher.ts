@@ -1,7 +1,8 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { Borrowed, BorrowedBytes } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
-import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
+import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
+import { arrivalTimeField } from '../../protocol/arrival-time.ts'
 import { type CompactionState, compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
@@ -80,6 +81,8 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
         readonly records: Bytes
         readonly highWatermark: Offset
         readonly logStartOffset: Offset
+        /** When the records arrived in the partition. The leader leaves it out for recent records. */
+        readonly arrivedAt?: Timestamp
       })
   /** There are no records. Apply the leader's high watermark and log start offset. */
   | (OnPartition & { readonly type: 'advance'; readonly highWatermark: Offset; readonly logStartOffset: Offset })
@@ -395,7 +398,8 @@ export class ReplicaFetcher {
     if (records === null || records.length === 0) return this.advance(partition, data)
     this.becomeBusy(partition)
     const append = { type: 'append', topicId, partition: index, leaderEpoch, records, highWatermark, logStartOffset } as const
-    return compaction === null ? append : { ...append, compaction }
+    const arrival = arrivalTimeField.readBorrowed(data)
+    return compaction === null && arrival === null ? append : { ...append, ...(compaction && { compaction }), ...arrival }
   }
 
   /** The leader's offsets are valid even in a response to an outdated position. */

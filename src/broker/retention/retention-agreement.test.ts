@@ -162,6 +162,8 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
     await world.startAll()
     await create(world, 't', [1, 2])
     await write(world, 't')
+    // A retention check confirms the time of arrival.
+    await world.clock.advance(1_000)
     await world.stop(2)
     shiftClocks(world, [1], 8 * hourMs)
     await world.clock.advance(5_000)

@@ -1,6 +1,6 @@
 import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import type { Clock, Log } from '../../base/ports.ts'
-import { type Millis, NO_UUID, type NodeId, type Uuid } from '../../base/units.ts'
+import { type Millis, NO_UUID, type NodeId, type Timestamp, type Uuid } from '../../base/units.ts'
 import { segmentLimitsOf } from '../../log/log-config.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
@@ -11,6 +11,7 @@ import type { BrokerChannel } from '../channels/broker-channel.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import { agreedLimits, type CastVote, type Poll, type RetentionLimits, type Vote, withoutOutdatedVotes } from './agreed-limits.ts'
+import { clusterTimeOf } from './cluster-time.ts'
 import { describeDisagreement, describeWait } from './poll-text.ts'
 import { PeerVotes } from './peer-votes.ts'
 
@@ -21,6 +22,11 @@ interface RetentionAgreementDeps {
   readonly channel: Pick<BrokerChannel, 'request' | 'close'>
   /** The record that unfences a broker follows all settings that it has missed, so an unfenced broker with a session has recent ones. */
   isCurrent(): boolean
+}
+
+export interface Agreement extends RetentionLimits {
+  /** See `clusterTimeOf`. */
+  readonly clusterTime: Timestamp | null
 }
 
 export interface RetainedPartition {
@@ -50,9 +56,12 @@ export class RetentionAgreement {
   }
 
   /** The limits that the partition's replicas agree on now. Null if nothing may be deleted. */
-  async limitsOf({ name, topicId, partition, directory }: RetainedPartition): Promise<RetentionLimits | null> {
+  async limitsOf({ name, topicId, partition, directory }: RetainedPartition): Promise<Agreement | null> {
     const { view, ports } = this.deps
-    if (this.runsAlone > 0) return this.ownLimits(topicId)
+    if (this.runsAlone > 0) {
+      const own = this.ownLimits(topicId)
+      return own && { ...own, clusterTime: null }
+    }
     const startedAt = ports.clock.mono()
     const replicas = view.image.partition(topicId, partition)?.replicas ?? []
     let votes = await this.peerVotes(topicId, replicas)
@@ -144,12 +153,7 @@ export class RetentionAgreement {
   }
 
   /** The own vote comes last, so it includes a setting that has changed during the requests. */
-  private decide(
-    subject: string,
-    topicId: Uuid,
-    startedAt: Millis,
-    facts: Pick<Poll, 'isr' | 'votes' | 'isDiskFull'>,
-  ): RetentionLimits | null {
+  private decide(subject: string, topicId: Uuid, startedAt: Millis, facts: Pick<Poll, 'isr' | 'votes' | 'isDiskFull'>): Agreement | null {
     const brokerId = this.deps.view.config.nodeId
     const votes = new Map(facts.votes).set(brokerId, this.ownLimits(topicId) ?? 'silent')
     // The delete horizon must be an integer.
@@ -164,7 +168,7 @@ export class RetentionAgreement {
     })
     const agreed = agreedLimits(poll)
     this.maybeLog(subject, poll, agreed === null)
-    return agreed
+    return agreed && { ...agreed, clusterTime: clusterTimeOf(poll) }
   }
 
   private awaitsOthers(): boolean {

@@ -7,6 +7,7 @@ import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { BucketOwner } from './ownership/bucket-owner.ts'
 import type { PartitionListing } from './partition-listing.ts'
+import type { RemoteArrivals } from './remote-arrivals.ts'
 import type { RemoteDamage } from './remote-damage.ts'
 import type { UploadThrottle } from './upload-throttle.ts'
 
@@ -59,6 +60,7 @@ export interface TieredReplica {
   readonly hosted: HostedPartition
   readonly listing: PartitionListing
   readonly damage: RemoteDamage
+  readonly arrivals: RemoteArrivals
   /** The replica is a ready leader or an in-sync follower, so it may mark and replace damaged segments. */
   readonly mayRepair: boolean
   /** The replica is online, and still tiered into this folder. */

@@ -5,6 +5,7 @@ import { coveredUntil, firstEndingAfter } from '../../log/remote/chain.ts'
 import { dataKey, indexesKey, isKept, logStartKey, manifestKey } from '../../log/remote/object-names.ts'
 import type { TieredReplica } from './context.ts'
 import { markLostHistory } from './deletion-guards.ts'
+import type { ListedSegment } from './partition-listing.ts'
 import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
 
 /** The data and indexes of these segments fit into one S3 request. */
@@ -20,10 +21,13 @@ export async function raiseLogStart(tiered: TieredReplica): Promise<void> {
   // An earlier leader may have deleted segments before this replica learned of its log start.
   hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
   const own = segmentLimitsOf(log.config)
+  if (own.retentionMs < 0 && own.retentionBytes < 0) return
+  if (own.retentionMs >= 0) await tiered.arrivals.load(oldestSegments(tiered), context.ports.clock.wall() - own.retentionMs)
   // The other replicas are asked only once this one would delete a segment.
-  if ((own.retentionMs < 0 && own.retentionBytes < 0) || retainedStart(tiered, own) <= log.logStartOffset) return
+  if (!mayDelete(tiered) || retainedStart(tiered, own) <= hosted.log.logStartOffset) return
   const agreed = await context.retention.limitsOf(hosted)
   if (agreed === null || !mayDelete(tiered)) return
+  if (agreed.clusterTime !== null) hosted.log.confirmArrivals(agreed.clusterTime)
   const start = retainedStart(tiered, agreed, agreed.now)
   if (start <= hosted.log.logStartOffset) return
   hosted.moveLogStart(start)
@@ -34,11 +38,24 @@ export async function raiseLogStart(tiered: TieredReplica): Promise<void> {
 export function retainedStart(tiered: TieredReplica, limits: SegmentLimits, now = tiered.context.ports.clock.wall()): Offset {
   const { log, replica } = tiered.hosted
   const range = { logStartOffset: log.logStartOffset, highWatermark: replica.highWatermark }
-  return retainedFrom(extentsOf(tiered), range, limits, now)
+  return retainedFrom(extentsOf(tiered, now), range, limits, now)
 }
 
-function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {
-  const untimed = new Map(listing.contents.segments.filter((it) => it.maxTimestamp < 0).map((it) => [it.id, it.modifiedAt]))
+/** The listed segments that `remoteExtents` dates, oldest first. */
+function oldestSegments({ hosted: { log }, listing }: TieredReplica): ListedSegment[] {
+  const { chain, contents } = listing
+  const links = chain.slice(0, Math.min(firstEndingAfter(chain, log.localLogStartOffset) + 1, segmentsPerRetentionCheck))
+  const ids = new Set(links.map((it) => it.segment.id))
+  return contents.segments.filter((it) => ids.has(it.id))
+}
+
+function remoteExtents(tiered: TieredReplica): Extent[] {
+  const {
+    hosted: { log },
+    listing,
+    arrivals,
+  } = tiered
+  const times = new Map(oldestSegments(tiered).map((it) => [it.id, arrivals.retentionTimestamp(it)]))
   const { chain } = listing
   const remoteOnly = firstEndingAfter(chain, log.localLogStartOffset)
   const oldest = chain.slice(0, Math.min(remoteOnly + 1, segmentsPerRetentionCheck)).map(({ segment, endOffset }) => ({
@@ -46,7 +63,7 @@ function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {
     endOffset,
     // The size of the part before a divergence is unknown.
     sizeBytes: endOffset === segment.endOffset ? segment.sizeBytes : 0,
-    retentionTimestamp: untimed.get(segment.id) ?? Number(segment.maxTimestamp),
+    retentionTimestamp: times.get(segment.id) ?? Infinity,
   }))
   const rest = chain.slice(oldest.length, remoteOnly + 1)
   if (rest[0] === undefined) return oldest
@@ -58,10 +75,10 @@ function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {
   return [...oldest, { baseOffset: Math.min(rest[0].startOffset, endOffset), endOffset, sizeBytes, retentionTimestamp: Infinity }]
 }
 
-function extentsOf(tiered: TieredReplica): Extent[] {
+function extentsOf(tiered: TieredReplica, now: Timestamp): Extent[] {
   const { log } = tiered.hosted
   const remote = remoteExtents(tiered)
-  const closed = log.closedSegments()
+  const closed = log.closedSegments(now)
   const sizeBytes = closed.reduce((rest, it) => rest - it.sizeBytes, log.sizeBytes)
   return [...remote, ...closed, { baseOffset: log.activeBaseOffset, endOffset: Infinity, sizeBytes, retentionTimestamp: Infinity }]
 }

@@ -169,6 +169,7 @@ export class SegmentUploader {
       startOffset: baseOffset,
       endOffset,
       epochs: source.epochs(),
+      arrivedAt: source.arrivedAt(),
       aborted: await source.abortedTransactions(),
       producerSnapshot: await source.producerSnapshot(),
     }

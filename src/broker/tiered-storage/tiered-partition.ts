@@ -19,6 +19,7 @@ import { isDamage, PartitionListing } from './partition-listing.ts'
 import type { SegmentLimits } from '../../log/log-config.ts'
 import { RebuildCheck } from './rebuild-check.ts'
 import { RetentionDelay } from './retention-delay.ts'
+import { RemoteArrivals } from './remote-arrivals.ts'
 import { RemoteDamage } from './remote-damage.ts'
 import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart, retainedStart } from './remote-retention.ts'
 import { RemoteScrubber } from './remote-scrubber.ts'
@@ -54,6 +55,7 @@ export class TieredPartition implements TieredReplica {
   readonly hosted: HostedPartition
   readonly listing: PartitionListing
   readonly damage: RemoteDamage = new RemoteDamage(this)
+  readonly arrivals: RemoteArrivals
   readonly rebuildCheck: RebuildCheck
   private readonly retentionDelay: RetentionDelay = new RetentionDelay(this)
   private readonly isCurrent: () => boolean
@@ -73,6 +75,7 @@ export class TieredPartition implements TieredReplica {
   /** `isCurrent` returns whether the broker still hosts the replica with this folder. */
   constructor(context: TieringContext, hosted: HostedPartition, folder: string, isCurrent: () => boolean) {
     this.context = context
+    this.arrivals = new RemoteArrivals(context.store)
     this.hosted = hosted
     this.isCurrent = isCurrent
     this.listing = new PartitionListing(context.store, folder, () => hosted.log)

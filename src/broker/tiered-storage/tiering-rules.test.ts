@@ -40,11 +40,14 @@ test('retention stops at the first retained segment, and at the high watermark',
 })
 
 test('either copy lag releases a segment, and the upload delay overrides both', () => {
-  const local = { closed: extents(0, 10, 20, 30), sizeBytes: 35, logStartOffset: 0 }
-  const due = (remoteCopyLagMs: number, remoteCopyLagBytes: number, remoteUploadMaxDelayMs = -1, now = 100) =>
-    dueUploads(local, [], { remoteCopyLagMs, remoteCopyLagBytes, remoteUploadMaxDelayMs }, now).length
+  const local = {
+    closed: extents(0, 10, 20, 30).map((it) => ({ ...it, recordTimestamp: it.retentionTimestamp, retentionTimestamp: 100 })),
+    sizeBytes: 35,
+    logStartOffset: 0,
+  }
+  const due = (remoteCopyLagMs: number, remoteCopyLagBytes: number, remoteUploadMaxDelayMs = -1) =>
+    dueUploads(local, [], { remoteCopyLagMs, remoteCopyLagBytes, remoteUploadMaxDelayMs }, 100).length
   assert.deepEqual([due(0, -1), due(90, -1), due(90, 15), due(500, 500), due(500, 500, 60_000), due(-1, -1)], [3, 1, 2, 0, 3, 3])
-  assert.equal(due(500, 500, -1, 0), 3, 'timestamps in the future')
 })
 
 test('TS-3: the log start of an earlier leader spares the records that follow an unclean election', () => {

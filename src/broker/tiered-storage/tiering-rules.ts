@@ -20,7 +20,7 @@ export interface StoredLogStart {
 }
 
 export interface LocalSegments {
-  readonly closed: readonly Extent[]
+  readonly closed: readonly (Extent & { readonly recordTimestamp: Timestamp })[]
   /** Includes the active segment. */
   readonly sizeBytes: number
   readonly logStartOffset: Offset
@@ -39,8 +39,7 @@ export function dueUploads(local: LocalSegments, chain: Chain, config: CopyLag, 
     laterBytes -= segment.sizeBytes
     covered = coveredUntil(chain, Math.max(segment.baseOffset, covered))
     if (covered >= segment.endOffset) continue
-    // A timestamp in the future must not keep a segment out of the bucket.
-    const ageMs = now < segment.retentionTimestamp ? Infinity : now - segment.retentionTimestamp
+    const ageMs = now - segment.recordTimestamp
     if (hasLag && !reaches(ageMs, remoteCopyLagMs) && !reaches(laterBytes, remoteCopyLagBytes)) break
     due.push(segment)
   }

@@ -187,14 +187,13 @@ test('the printed command keeps the records that a lower retention.bytes has del
   await world.clock.advance(60_000)
   assert.deepEqual(await read('orders'), [])
   await backUp()
-  const printed = /To restore them: .* --id (\S+) .* --keep-expired(?: -c (\S+))?/.exec(await run(listTopic(context, 'orders', { from })))
-  const [, id = '', setting] = printed ?? assert.fail()
+  const printed = /To restore them: .* --id (\S+) .* -c (\S+) -c (\S+)/.exec(await run(listTopic(context, 'orders', { from })))
+  const [, id = '', ...config] = printed ?? assert.fail()
   const flags = {
     from,
     id,
     rename: new Map([['orders', 'copy']]),
-    keepExpired: true,
-    config: setting === undefined ? [] : [setting],
+    config,
     dryRun: false,
   }
   assert.match(await run(restore(context, ['orders'], flags)), /is complete/)

@@ -11,8 +11,6 @@ export function withRestoreOptions(command: Command): Command {
     .option('--keep-free <size>', 'space to leave free on each disk (default: 10%, at most 2GiB)', parseSize)
     .option('--skip-space-check', 'start although the topics do not fit on the disks yet')
     .option('--skip-active-groups', 'restore although groups have members, and leave the offsets of those groups')
-    .addOption(new Option('--keep-expired', 'switch off the retention of topics that have expired records').conflicts('allowExpired'))
-    .option('--allow-expired', 'restore topics although retention deletes all their records at once')
 }
 
 export function addRestoreCommand(tiering: Command, run: Run): void {

@@ -131,7 +131,7 @@ export const topicRows: readonly ConfigKey[] = [
   long('retention.bytes', -1, 'medium', { does: 'Maximum size of a partition before old segments are deleted. -1 means no limit.' }),
   long('retention.ms', 604800000, 'medium', {
     valid: atLeast(-1),
-    does: 'Time a segment is retained before it is deleted. -1 means no limit.',
+    does: 'Time a segment is retained after its last record has arrived, or after its latest timestamp if that is later. -1 means no limit.',
   }),
   int('segment.bytes', 1073741824, 'medium', { valid: atLeast(1048576), does: 'Maximum size of a log segment.' }),
   int('segment.index.bytes', 10485760, 'medium', {

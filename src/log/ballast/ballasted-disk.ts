@@ -1,4 +1,5 @@
-import { type Disk, type File, isOutOfSpace, type OpenOptions } from '../../base/ports.ts'
+import { type Disk, type File, type FileTimes, isOutOfSpace, type OpenOptions } from '../../base/ports.ts'
+import type { Timestamp } from '../../base/units.ts'
 import type { Ballast } from './ballast.ts'
 
 /** The writes that may release the ballast: `all`, or only the atomic replacement of `small files`. */
@@ -42,6 +43,14 @@ export class BallastedDisk implements Disk {
 
   sizeOf(path: string): number {
     return this.disk.sizeOf(path)
+  }
+
+  timesOf(path: string): FileTimes {
+    return this.disk.timesOf(path)
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    this.disk.setModifiedTime(path, time)
   }
 
   makeDirectory(path: string): void {

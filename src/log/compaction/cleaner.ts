@@ -82,7 +82,7 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   const { deleteRetentionMs } = options.limits ?? log.config
   const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs, endOfPass: until, highWatermark })
   const segments = segmentsBetween(log, 0, cleanedOffset)
-  for (const group of groupSegments(segments, until, log.config)) await cleanGroup(run, rewriter, group)
+  for (const group of groupSegments(segments, until, log.config, log.instantAt(now))) await cleanGroup(run, rewriter, group)
   // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
   // pass has already removed.
   if (log.hasUnsyncedReplacements) await log.syncReplacements(() => run.checkAborted())

@@ -66,7 +66,8 @@ export function segmentStart(log: LocalLog, offset: Offset): Offset {
 function tooYoungFrom(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp, limits: CompactionLimits): Offset {
   const lag: Millis = Math.max(limits.minCompactionLagMs, 0)
   if (lag === 0) return Infinity
-  return dirtySegments(log, firstDirtyOffset).find((segment) => segment.retentionTimestamp() > now - lag)?.baseOffset ?? Infinity
+  const instant = log.instantAt(now)
+  return dirtySegments(log, firstDirtyOffset).find((segment) => segment.retentionTimestamp(instant) > now - lag)?.baseOffset ?? Infinity
 }
 
 function isOverdue(log: LocalLog, segments: readonly Segment[], now: Timestamp): boolean {

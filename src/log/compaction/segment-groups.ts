@@ -1,5 +1,6 @@
 import type { Offset } from '../../base/units.ts'
 import type { LogConfig } from '../log-config.ts'
+import type { Instant } from '../segments/arrival-times.ts'
 import { relativeOffsetMax, type Segment } from '../segments/segment.ts'
 import { offsetIndexEntryBytes } from '../segments/offset-index.ts'
 import { timeIndexEntryBytes } from '../segments/time-index.ts'
@@ -8,7 +9,7 @@ import { timeIndexEntryBytes } from '../segments/time-index.ts'
  * Groups adjacent segments for merging (Cleaner.groupSegmentsBySize). A group must fit within segment.bytes, segment.index.bytes and the
  * relative offset range of an index. `end` is the offset after the last segment. Throws DiskError.
  */
-export function groupSegments(segments: readonly Segment[], end: Offset, config: LogConfig): readonly (readonly Segment[])[] {
+export function groupSegments(segments: readonly Segment[], end: Offset, config: LogConfig, now: Instant): readonly (readonly Segment[])[] {
   const groups: Segment[][] = []
   let sizes = { log: 0, index: 0, timeIndex: 0 }
   for (const [i, segment] of segments.entries()) {
@@ -23,7 +24,7 @@ export function groupSegments(segments: readonly Segment[], end: Offset, config:
     const fits =
       joined.log <= config.segmentBytes && joined.index <= config.segmentIndexBytes && joined.timeIndex <= config.segmentIndexBytes
     const inRange = first !== undefined && (segment.size === 0 || lastOffset - first.baseOffset <= relativeOffsetMax)
-    if (group !== undefined && fits && inRange && !delaysRetention(group, segment, config)) {
+    if (group !== undefined && fits && inRange && !delaysRetention(group, segment, config, now)) {
       group.push(segment)
       sizes = joined
       continue
@@ -42,8 +43,16 @@ export function groupSegments(segments: readonly Segment[], end: Offset, config:
  * A segment expires with its newest record. If every pass merged the oldest segment with new ones, retention.ms would never delete it.
  * A merged segment therefore spans no more time than segment.ms and retention.ms.
  */
-function delaysRetention(group: readonly Segment[], next: Segment, { cleanupDelete, retentionMs, segmentMs }: LogConfig): boolean {
+function delaysRetention(
+  group: readonly Segment[],
+  next: Segment,
+  { cleanupDelete, retentionMs, segmentMs }: LogConfig,
+  now: Instant,
+): boolean {
   if (!cleanupDelete || retentionMs < 0 || next.size === 0) return false
-  const oldest = group.find((it) => it.size > 0)?.readFirstTimestamp() ?? -1
-  return oldest >= 0 && next.retentionTimestamp() - oldest > Math.min(segmentMs, retentionMs)
+  const oldest = group.find((it) => it.size > 0)
+  if (oldest === undefined) return false
+  // Unlike the first arrival, a timestamp survives a restart exactly, so repeated passes cannot extend the span.
+  const timestamp = oldest.readFirstTimestamp()
+  return next.retentionTimestamp(now) - (timestamp >= 0 ? timestamp : oldest.arrival.first) > Math.min(segmentMs, retentionMs)
 }

@@ -83,7 +83,7 @@ export class SegmentRewriter {
     const last = group.findLast((segment) => segment.size > 0)
     if (first === undefined || last === undefined) return null
     this.run.checkAborted()
-    const cleaned = Segment.createCleaned(log.options.shared.files, log.directory, first, group.at(-1) ?? first)
+    const cleaned = Segment.createCleaned(log.options.shared.files, log.directory, first.baseOffset, group)
     this.expiredEndOffset = null
     const rewrittenBefore = this.stats.batchesRewritten
     try {
@@ -119,6 +119,7 @@ export class SegmentRewriter {
     const { log } = this.run
     this.run.checkAborted()
     cleaned.seal(Math.min(endOffset, this.open.firstOffset))
+    cleaned.saveArrival(log.ports.disk)
     for (const path of [cleaned.logPath, ...cleaned.indexPaths()]) {
       // After a failed fsync the kernel may have dropped dirty pages, so the whole directory goes offline (S-6).
       this.run.checkAborted()

@@ -38,7 +38,9 @@ export interface StoredLog {
 export function readStoredLog(ports: LogPorts, given: PartitionLogOptions, names: ReadonlySet<string>, now: Timestamp): StoredLog {
   const { disk } = ports
   const { directory } = given
-  const segments = segmentBases(names).map((base) => Segment.load(given.shared.files, disk, directory, base, names, now))
+  const segments = segmentBases(names).map((base) =>
+    Segment.load(given.shared.files, disk, directory, base, names, { wall: now, mono: ports.clock.mono() }),
+  )
   const epochFile = readEpochs(ports, directory, names)
   const options = withVerifiedLogStart(ports, withCleanedOffset(given, names), epochFile, segments)
   const snapshots = new ProducerSnapshots(disk, directory, names)

@@ -15,6 +15,8 @@ const manifestFields = {
   snapshotPosition: int32('0+'),
   indexesCrc: int64('0+'),
   snapshotCrc: int64('0+'),
+  /** The last arrival of a record; -1 if the time of the upload stands for it. */
+  arrivedAt: int64('0+', { tag: 0, default: -1 }),
 }
 
 export type Manifest = StructOf<typeof manifestFields>

@@ -1,7 +1,7 @@
 // Writes and reads the three objects of a segment. Every downloaded byte is verified. All functions reject with StoreError.
 import type { Int64 } from '../../base/int64.ts'
 import { type ObjectRange, type ObjectStore, StoreError, type StreamedBody } from '../../base/object-store.ts'
-import { NO_EPOCH, type Offset } from '../../base/units.ts'
+import { NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
 import type { AbortedTransaction } from '../outcomes.ts'
@@ -19,6 +19,8 @@ export interface SegmentSource extends Upload {
   readonly epochs: readonly EpochStart[]
   readonly aborted: readonly AbortedTransaction[]
   readonly producerSnapshot: Buffer
+  /** The last arrival of a record, if it is known. */
+  readonly arrivedAt?: Timestamp | null
   /** Set if an earlier attempt has stored the data object. */
   readonly storedChunks?: readonly Chunk[] | undefined
   /** Wraps each pass of the store over the data. It may divide and delay the pieces. */
@@ -44,7 +46,13 @@ export async function uploadSegment(store: ObjectStore, source: SegmentSource): 
     indexesBytes: indexes.length + producerSnapshot.length,
     maxTimestamp: chunks.reduce<Int64>((max, it) => (it.maxTimestamp > max ? it.maxTimestamp : max), -1),
   }
-  const manifest = { epochs, snapshotPosition: indexes.length, indexesCrc: crc32c(indexes), snapshotCrc: crc32c(producerSnapshot) }
+  const manifest = {
+    epochs,
+    snapshotPosition: indexes.length,
+    indexesCrc: crc32c(indexes),
+    snapshotCrc: crc32c(producerSnapshot),
+    arrivedAt: Math.ceil(source.arrivedAt ?? -1),
+  }
   source.beforeCommit?.()
   await store.put(manifestKey(segment), encodeManifest(segment, manifest))
   return segment

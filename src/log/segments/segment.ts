@@ -12,6 +12,7 @@ import { OffsetIndex, offsetIndexEntryBytes } from './offset-index.ts'
 import type { OpenFiles } from '../open-files.ts'
 import { nullIfCorrupt } from '../outcomes.ts'
 import { type StoredTransactionIndex, TransactionIndex } from '../transactions/transaction-index.ts'
+import { ArrivalTimes, type Instant } from './arrival-times.ts'
 import { verifiedTimeEntry, indexMismatch } from './lookup.ts'
 import { lookupWindowBytes, replayWindowBytes, runNow, scanBatches } from './scan.ts'
 import { TimeIndex, type TimeIndexEntry, timeIndexEntryBytes } from './time-index.ts'
@@ -99,19 +100,17 @@ export class Segment {
   durableBytes = 0
   /** Set while some of the segment's bytes may be durable only in the journal. */
   marker: JournalMarker | null = null
-  /** Time of the last append; before the first one, the time at which the segment was created or loaded. */
-  modifiedAt: Timestamp
+  readonly arrival: ArrivalTimes
   /** The max timestamp, and the last offset of the first batch that has it. Null until it is read from the files. */
   private maxEntry: TimeIndexEntry | null
   private pathHash: number | null = null
   private firstTimestamp: Timestamp | null = null
-  private readonly createdAt: Timestamp
   private bytesSinceIndexEntry = 0
   private readonly files: OpenFiles
   private readonly directory: string
   private readonly stage: SegmentStage
 
-  private constructor(location: SegmentLocation, sizes: SegmentSizes, createdAt: Timestamp) {
+  private constructor(location: SegmentLocation, sizes: SegmentSizes, arrival: ArrivalTimes) {
     const { files, directory, baseOffset, stage } = location
     this.files = files
     this.baseOffset = baseOffset
@@ -125,8 +124,7 @@ export class Segment {
     this.size = sizes.logBytes
     this.indexFilesExist = sizes.indexFilesExist
     this.maxEntry = sizes.logBytes === 0 ? { timestamp: -1, offset: baseOffset } : null
-    this.createdAt = createdAt
-    this.modifiedAt = createdAt
+    this.arrival = arrival
   }
 
   /**
@@ -134,17 +132,18 @@ export class Segment {
    * offset.
    */
   static create(files: OpenFiles, directory: string, baseOffset: Offset, now: Timestamp, createFile: boolean): Segment {
-    const segment = new Segment({ files, directory, baseOffset, stage: '' }, emptySizes, now)
+    const segment = new Segment({ files, directory, baseOffset, stage: '' }, emptySizes, ArrivalTimes.empty(now))
     if (createFile) segment.createEmptyFile()
     return segment
   }
 
   /**
-   * Creates an empty `.cleaned` segment for the retained records of the segments `first` to `last` (UnifiedLog.createNewCleanedSegment).
+   * Creates an empty `.cleaned` segment for the retained records of `group` (UnifiedLog.createNewCleanedSegment).
    * Throws DiskError.
    */
-  static createCleaned(files: OpenFiles, directory: string, first: Segment, last: Segment): Segment {
-    const segment = new Segment({ files, directory, baseOffset: first.baseOffset, stage: '.cleaned' }, emptySizes, last.modifiedAt)
+  static createCleaned(files: OpenFiles, directory: string, baseOffset: Offset, group: readonly Segment[]): Segment {
+    const arrival = ArrivalTimes.merged(group.filter((it) => it.size > 0).map((it) => it.arrival))
+    const segment = new Segment({ files, directory, baseOffset, stage: '.cleaned' }, emptySizes, arrival)
     segment.createEmptyFile()
     segment.resetIndexes()
     return segment
@@ -156,7 +155,7 @@ export class Segment {
    */
   forIndexRebuild(): Segment {
     const { files, directory, baseOffset } = this
-    return new Segment({ files, directory, baseOffset, stage: '.tmp' }, emptySizes, this.createdAt)
+    return new Segment({ files, directory, baseOffset, stage: '.tmp' }, emptySizes, this.arrival)
   }
 
   /** Returns an empty transaction index in a `.tmp` file. */
@@ -183,7 +182,7 @@ export class Segment {
       timeIndexEntries: this.timeIndex.file.entries,
     }
     const { files, directory, baseOffset } = this
-    const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.createdAt)
+    const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.arrival)
     this.close()
     segment.close()
     if (this.txnIndex.hasIndexFile) disk.rename(this.pathOf('txnIndex'), segment.pathOf('txnIndex'))
@@ -205,12 +204,11 @@ export class Segment {
       indexFilesExist: this.indexFilesExist,
     }
     const { files, baseOffset, stage } = this
-    const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.createdAt)
+    const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.arrival)
     this.close()
     segment.maxEntry = this.maxEntry
     segment.txnIndex.takeOver(this.txnIndex)
     segment.firstTimestamp = this.firstTimestamp
-    segment.modifiedAt = this.modifiedAt
     segment.bytesSinceIndexEntry = this.bytesSinceIndexEntry
     return segment
   }
@@ -233,7 +231,7 @@ export class Segment {
    * Loads an existing segment. A missing index file counts as empty and a partial last entry is ignored; the log loader checks the indexes
    * (`indexesAreSane`).
    */
-  static load(files: OpenFiles, disk: Disk, directory: string, baseOffset: Offset, names: ReadonlySet<string>, now: Timestamp): Segment {
+  static load(files: OpenFiles, disk: Disk, directory: string, baseOffset: Offset, names: ReadonlySet<string>, now: Instant): Segment {
     const name = segmentName(baseOffset)
     const sizeOf = (suffix: string): number => (names.has(name + suffix) ? disk.sizeOf(`${directory}/${name}${suffix}`) : 0)
     const sizes = {
@@ -246,7 +244,9 @@ export class Segment {
         hasChecksumFile: names.has(name + segmentSuffix.txnChecksum),
       },
     }
-    return new Segment({ files, directory, baseOffset, stage: '' }, sizes, now)
+    const path = `${directory}/${name}${segmentSuffix.log}`
+    const arrival = sizes.logBytes === 0 ? ArrivalTimes.empty(now.wall) : new ArrivalTimes(disk.timesOf(path), now.mono)
+    return new Segment({ files, directory, baseOffset, stage: '' }, sizes, arrival)
   }
 
   /**
@@ -295,6 +295,8 @@ export class Segment {
     if (this.size > config.segmentBytes - appendBytes) return true
     if (this.index.file.entries >= Math.floor(config.segmentIndexBytes / offsetIndexEntryBytes)) return true
     if (this.timeIndex.file.entries >= Math.floor(config.segmentIndexBytes / timeIndexEntryBytes) - 1) return true
+    // Timestamps that stand still must not keep the segment open, because then it never expires.
+    if (now - Math.max(this.readFirstTimestamp(), this.arrival.first) > config.segmentMs) return true
     return this.ageAt(appendTimestamp, now) > maxSegmentMs(config) - this.jitterMs(config)
   }
 
@@ -308,10 +310,10 @@ export class Segment {
     return this.pathHash % Math.min(config.segmentJitterMs, maxSegmentMs(config))
   }
 
-  /** The segment's age by record timestamps if there are any, otherwise since it was created or loaded. */
+  /** The segment's age by record timestamps if there are any, otherwise by arrival. */
   private ageAt(timestamp: Timestamp, now: Timestamp): number {
     const first = this.readFirstTimestamp()
-    return first >= 0 && timestamp >= 0 ? timestamp - first : now - this.createdAt
+    return first >= 0 && timestamp >= 0 ? timestamp - first : now - this.arrival.first
   }
 
   /** The max timestamp of the first batch, or -1 if there is none. Throws DiskError. */
@@ -331,16 +333,18 @@ export class Segment {
     return this.maxEntry
   }
 
+  /** The time from which retention.ms is measured: the later of the max timestamp and the last arrival. Throws DiskError. */
+  retentionTimestamp(now: Instant): Timestamp {
+    return Math.max(Number(this.maxTimestampEntry().timestamp), this.arrival.latestBy(now))
+  }
+
   /**
-   * The time from which retention.ms is measured: the max timestamp, or the time of the last append if all timestamps are negative. Throws
-   * DiskError.
+   * The time from which limits that delete no record are measured: the max timestamp, or the last arrival if that timestamp is missing or
+   * in the future. Throws DiskError.
    */
-  retentionTimestamp(): Timestamp {
-    const { timestamp } = this.maxTimestampEntry()
-    if (timestamp >= 0) return Number(timestamp)
-    // A batch that the cleaner has emptied keeps its timestamp. Unlike `modifiedAt`, that survives a restart.
-    const first = this.size === 0 ? -1 : this.readFirstTimestamp()
-    return first >= 0 ? first : this.modifiedAt
+  recordTimestamp(now: Instant): Timestamp {
+    const timestamp = Number(this.maxTimestampEntry().timestamp)
+    return timestamp >= 0 && timestamp <= now.wall ? timestamp : this.arrival.latestBy(now)
   }
 
   /**
@@ -399,6 +403,7 @@ export class Segment {
     for (const index of [this.index, this.timeIndex]) if (nullIfCorrupt(() => [index.truncateTo(offset)]) === null) index.file.reset()
     this.txnIndex.truncateTo(offset)
     if (position < this.size) this.file().truncate(position)
+    this.arrival.onTruncation()
     this.size = position
     this.maxEntry = null
     this.firstTimestamp = position === 0 ? null : this.firstTimestamp
@@ -438,6 +443,11 @@ export class Segment {
   seal(stableOffset: Offset): void {
     this.finishIndexes()
     if (this.size > 0) this.txnIndex.seal(this.size, stableOffset)
+  }
+
+  /** Stores the last arrival as the time of the log file. The next write replaces it. */
+  saveArrival(disk: Disk): void {
+    if (this.size > 0) this.arrival.save(disk, this.logPath)
   }
 
   /** Truncates the log file at the end of recovery, when the rebuilt indexes already end before `position`. Throws DiskError. */

@@ -13,12 +13,13 @@ import {
   statfsSync,
   statSync,
   unlinkSync,
+  utimesSync,
   writeSync,
 } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { type Disk, DiskError, type File, type Log, type OpenOptions } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import { type Disk, DiskError, type File, type FileTimes, type Log, type OpenOptions } from '../../base/ports.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
 import { estimateBootId, readBootId } from './boot-id.ts'
 import { unlessBusy } from './busy-files/delayed-names.ts'
@@ -90,6 +91,19 @@ export class SystemDisk implements Disk {
 
   sizeOf(path: string): number {
     return runBlocking('stat', path, () => statSync(path).size)
+  }
+
+  timesOf(path: string): FileTimes {
+    const { birthtimeMs, mtimeMs } = runBlocking('stat', path, () => statSync(path))
+    return { createdAt: Math.round(birthtimeMs > 0 ? birthtimeMs : mtimeMs), modifiedAt: Math.round(mtimeMs) }
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    try {
+      utimesSync(path, new Date(), new Date(time))
+    } catch {
+      // Only the file's owner may set its times. A failing disk shows in the next read or write.
+    }
   }
 
   makeDirectory(path: string): void {

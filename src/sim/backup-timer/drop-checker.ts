@@ -15,6 +15,8 @@ import { type Application, checkRecoveredRecords, recoveredTopic, type TopicCont
 import type { TimerContext } from './context.ts'
 import type { Location, WrittenBackup } from './location.ts'
 
+const keepingAll = ['retention.ms', 'odradek.share.finished.retention.ms'].map((name) => ({ name, value: '-1' }))
+
 export class DropChecker {
   private readonly context: TimerContext
   private readonly location: Location
@@ -99,7 +101,7 @@ export class DropChecker {
       const all = await listDrops(store, client, (await listBackups(store, client)).backups)
       if (!namesAny(all, lost, holders)) return 'list does not name them'
       if (!namesAny((await listTopicCopies(store, client, name)).drops, lost, holders)) return 'list TOPIC does not name them'
-      const request = { topics: [name], renames: new Map([[name, recoveredTopic]]), passphrase: options.passphrase, keepExpired: true }
+      const request = { topics: [name], renames: new Map([[name, recoveredTopic]]), passphrase: options.passphrase, configs: keepingAll }
       const advice = await planBackupRestore(client, store, request).then((it) => [it.backupId, ...it.warnings].join(' '), messageOf)
       const backupId = holders.find((it) => advice.includes(it))
       if (backupId === undefined) return `restore neither takes nor names them: ${advice}`

@@ -163,9 +163,9 @@ export class Operator {
   }
 }
 
-/** The warnings about a past unclean election and about restored old records end only with time. */
+/** The warning about a past unclean election ends only with time. */
 function findingsOf({ problems, warnings }: Health): readonly Problem[] {
-  return [...problems, ...warnings.filter((it) => it.kind !== 'unclean-recovery' && it.kind !== 'records-past-retention')]
+  return [...problems, ...warnings.filter((it) => it.kind !== 'unclean-recovery')]
 }
 
 function isClear(report: Health | null): boolean {

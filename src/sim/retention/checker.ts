@@ -9,8 +9,9 @@ const lateMsMax: Millis = 2_000
 
 export interface Acknowledged {
   readonly offset: Offset
-  /** The true time of the write. */
   readonly timestamp: Timestamp
+  /** The true time of the write. */
+  readonly sentAt: Timestamp
   readonly isTombstone: boolean
 }
 
@@ -66,8 +67,8 @@ export class RetentionChecker {
     return new Map(this.world.recordsOf(id, this.topic, 0).map((it) => [it.offset, Number(it.timestamp)]))
   }
 
-  private ageOf({ timestamp }: Acknowledged): Millis {
-    return this.world.clock.wall() - timestamp
+  private ageOf({ sentAt }: Acknowledged): Millis {
+    return this.world.clock.wall() - sentAt
   }
 
   private describe(record: Acknowledged): string {

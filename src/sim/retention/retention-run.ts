@@ -26,6 +26,8 @@ const recoveryMsMax: Millis = 60_000
 /** RET-2 applies once the cluster has been in one state for this long. */
 const settleMs: Millis = 3_000
 const controller: NodeId = 1
+/** The topic `backfill` gets timestamps that only the time of arrival keeps from expiring. */
+const backfillAgeMs: Millis = 1_000 * limitMs
 
 const properties = {
   ...limitProperties(limitMs),
@@ -65,6 +67,7 @@ export class RetentionRun {
       this.triple,
       new RetentionChecker(this.world, 'pair', oddFirst.slice(0, 2)),
       new RetentionChecker(this.world, 'sole', [oddBroker]),
+      new RetentionChecker(this.world, 'backfill', oddFirst),
       new RetentionChecker(this.world, 'compacted', oddFirst),
     ]
   }
@@ -179,14 +182,15 @@ export class RetentionRun {
     const { world } = this
     const leader = world.leaderOf(topic, 0)
     if (leader < 0) return
-    const timestamp = Math.floor(world.clock.wall())
+    const sentAt = Math.floor(world.clock.wall())
+    const timestamp = topic === 'backfill' ? sentAt - backfillAgeMs : sentAt
     const isTombstone = topic === 'compacted' && this.writes % 2 === 1
     const key = Buffer.from(`key ${Math.floor(this.writes / 2)}`)
     const batch = buildBatch({ timestamp }, [{ key, value: isTombstone ? null : key }])
     const peer = world.peer(leader)
     try {
       const { errorCode, baseOffset } = await produceOver(peer, { topic, partition: 0 }, batch)
-      if (errorCode === ErrorCode.NONE) acknowledged.push({ offset: baseOffset, timestamp, isTombstone })
+      if (errorCode === ErrorCode.NONE) acknowledged.push({ offset: baseOffset, timestamp, sentAt, isTombstone })
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
     } finally {

@@ -12,8 +12,8 @@ export async function checkRestore(world: ClusterWorld, checker: TieringChecker)
   await world.startAll()
   const client = world.admin('operator')
   const store = world.bucket.open()
-  // Without this option, the restore refuses a topic whose records have all expired by now.
-  const plan = await world.run(planRestore(client, store, { keepExpired: true }))
+  // The check reads the restored records long after their short retention.
+  const plan = await world.run(planRestore(client, store, { configs: [{ name: 'retention.ms', value: '-1' }] }))
   const { failed } = await world.run(runRestore(client, store, plan))
   checkRule(failed.length === 0, 'restore', () => failed.map((it) => it.message).join('\n'))
   for (const partition of allPartitions) {

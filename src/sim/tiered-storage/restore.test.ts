@@ -181,14 +181,11 @@ test('a history that is larger than the disk is tiered while it is restored, and
   assert.deepEqual((await fetchFromStart())?.records, log[0])
 })
 
-test('the plan refuses a disk that is too small, and can keep expired records', async () => {
+test('the plan refuses a disk that is too small', async () => {
   const { world, client, store, upload, plan } = await setUp()
   await upload([buildBatch({ baseOffset: 0, leaderEpoch: 4, timestamp: 1 }, [{ value: Buffer.alloc(1) }])], 0, 1)
   world.node(1).disk.spaceBytes = 1e9
   await assert.rejects(world.run(runRestore(client, store, await plan({ keepFree: 1e9 }))), /Nothing was restored.*do not fit/)
-  const { topics, findings } = await plan({ configs: [{ name: 'retention.ms', value: '1000' }], keepExpired: true })
-  assert.equal(topics[0]?.configs.find((it) => it.name === 'retention.ms')?.value, '-1')
-  assert.match(findings[0]?.remedy ?? '', /-c retention.ms=1000/)
 })
 
 test('an overlapping segment replaces a corrupt one', async () => {

@@ -1,3 +1,5 @@
+import type { Timestamp } from '../../base/units.ts'
+
 /** Small enough that a nearly empty chunk wastes little, and large enough that most reads touch few chunks. */
 export const chunkBytes = 256 * 1024
 
@@ -6,8 +8,15 @@ export const chunkBytes = 256 * 1024
  * written are zeros, and need not be allocated.
  */
 export class ChunkedBytes {
+  readonly createdAt: Timestamp
+  modifiedAt: Timestamp
   private readonly chunks: (Buffer | undefined)[] = []
   private length = 0
+
+  constructor(createdAt: Timestamp = 0) {
+    this.createdAt = createdAt
+    this.modifiedAt = createdAt
+  }
 
   get size(): number {
     return this.length

@@ -276,7 +276,7 @@ export class ClusterHost {
     const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, overrides, secrets) }))
     const broker = configured.find((it) => it.roles.includes('broker'))
     if (broker !== undefined) this.clientSecurity = interBrokerSecurity(broker.config)
-    const storage = await ClusterStorage.open(options.dataDir, layout, this.buffers, this.logOf('cluster'))
+    const storage = await ClusterStorage.open(options.dataDir, layout, this.buffers, { clock, log: this.logOf('cluster') })
     this.storage = storage
     this.id = storage.format(
       { clock, entropy },

@@ -1,4 +1,5 @@
-import { type Descriptors, type Disk, DiskError, type File, type OpenOptions } from '../../base/ports.ts'
+import { type Descriptors, type Disk, DiskError, type File, type FileTimes, type OpenOptions } from '../../base/ports.ts'
+import type { Timestamp } from '../../base/units.ts'
 import type { SimulatedProcess } from '../../base/simulated-process.ts'
 
 /**
@@ -71,6 +72,14 @@ export class ProcessDisk implements Disk {
 
   sizeOf(path: string): number {
     return this.inner.sizeOf(path)
+  }
+
+  timesOf(path: string): FileTimes {
+    return this.inner.timesOf(path)
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    this.ifAlive(this.inner, path).setModifiedTime(path, time)
   }
 
   makeDirectory(path: string): void {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type Disk, DiskError, type Log, type Ports } from '../../base/ports.ts'
+import { type Disk, DiskError, type Ports } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { readIdentity } from '../../node/log-directories.ts'
 import { formatStorage } from '../../node/storage-format.ts'
@@ -18,9 +18,14 @@ export class ClusterStorage {
   private readonly closeToOthers: (directory: string) => void
   private readonly lock: { release(): void }
 
-  static async open(dataDir: string | undefined, nodes: readonly NodeLayout[], buffers: SendBuffers, log: Log): Promise<ClusterStorage> {
+  static async open(
+    dataDir: string | undefined,
+    nodes: readonly NodeLayout[],
+    buffers: SendBuffers,
+    { clock, log }: Pick<Ports, 'clock' | 'log'>,
+  ): Promise<ClusterStorage> {
     if (dataDir === undefined) {
-      const disk = new VolatileDisk(buffers)
+      const disk = new VolatileDisk(buffers, clock)
       return new ClusterStorage(
         ClusterStorage.memoryRoot,
         nodes,

@@ -1,4 +1,5 @@
-import { type Descriptors, type Disk, DiskError, type File } from '../../base/ports.ts'
+import { type Clock, type Descriptors, type Disk, DiskError, type File, type FileTimes } from '../../base/ports.ts'
+import type { Timestamp } from '../../base/units.ts'
 import type { SendBuffers } from '../../node/system/send-buffers.ts'
 import { ChunkedBytes } from './chunked-bytes.ts'
 
@@ -13,17 +14,20 @@ export class VolatileDisk implements Disk {
   private readonly root: Directory = new Map()
   private readonly locks = new Set<string>()
   private readonly buffers: SendBuffers
+  private readonly clock: Pick<Clock, 'wall'>
 
   /** `buffers` is shared with the network that sends the data read from this disk. */
-  constructor(buffers: SendBuffers) {
+  constructor(buffers: SendBuffers, clock: Pick<Clock, 'wall'>) {
+    this.clock = clock
     this.buffers = buffers
   }
 
   open(path: string, options: { readonly create: boolean }): File {
     const [directory, name] = this.parent(path, 'open')
-    if (options.create && !directory.has(name)) directory.set(name, new ChunkedBytes())
+    if (options.create && !directory.has(name)) directory.set(name, new ChunkedBytes(this.clock.wall()))
     const content = this.file(path, 'open')
     const write = (position: number, buffers: readonly Buffer[]): void => {
+      content.modifiedAt = this.clock.wall()
       let at = position
       for (const buffer of buffers) {
         content.write(at, buffer)
@@ -58,6 +62,16 @@ export class VolatileDisk implements Disk {
 
   sizeOf(path: string): number {
     return this.file(path, 'stat').size
+  }
+
+  timesOf(path: string): FileTimes {
+    const { createdAt, modifiedAt } = this.file(path, 'stat')
+    return { createdAt, modifiedAt }
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    const entry = this.find(namesOf(path))
+    if (entry instanceof ChunkedBytes) entry.modifiedAt = time
   }
 
   makeDirectory(path: string): void {
@@ -109,7 +123,7 @@ export class VolatileDisk implements Disk {
 
   replaceSmallSync(path: string, content: Buffer | string): void {
     const [directory, name] = this.parent(path, 'replace')
-    const file = new ChunkedBytes()
+    const file = new ChunkedBytes(this.clock.wall())
     file.write(0, Buffer.from(content))
     directory.set(name, file)
   }

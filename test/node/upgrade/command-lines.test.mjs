@@ -17,6 +17,8 @@ const programOf = async (version) => (await loadReleased(releases[version], 'cli
 const removedCommands = ['queue timers']
 const removedFlags = [
   'apply --allow-any-loss',
+  'backup restore --allow-expired',
+  'backup restore --keep-expired',
   'deploy rollback --allow-any-loss',
   'deploy run --allow-any-loss',
   'mirror promote --allow-data-loss',
@@ -24,6 +26,8 @@ const removedFlags = [
   'queue create --no-job-delays',
   'storage replay-journal --accept-data-loss',
   'tiering restore --allow-data-loss',
+  'tiering restore --allow-expired',
+  'tiering restore --keep-expired',
   'topic restore --allow-data-loss',
 ]
 

@@ -43,8 +43,18 @@ const interfaces = {
 /** Each has an upgrade step in the changelog. */
 const removed = {
   'configuration keys': ['broker odradek.durability.default', 'broker odradek.kafkajs.producer.guard.enable'],
-  'metrics and labels': ['counter odradek_kafkajs_alias_responses_total'],
-  'log events': ['shutdown-unreplicated', 'disk-block-size-unknown', 'transactions-unavailable', 'durability-default-stored'],
+  'metrics and labels': [
+    'counter odradek_kafkajs_alias_responses_total',
+    'counter odradek_topic_records_past_retention_total',
+    'odradek_topic_records_past_retention_total{topic}',
+  ],
+  'log events': [
+    'shutdown-unreplicated',
+    'disk-block-size-unknown',
+    'records-past-retention',
+    'transactions-unavailable',
+    'durability-default-stored',
+  ],
 }
 
 for (const [what, namesOf] of Object.entries(interfaces))

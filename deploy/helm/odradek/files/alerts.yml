@@ -198,12 +198,6 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has a transaction that blocks read_committed consumers'
           runbook: docs/operations/alerts.md#kafkahangingtransaction
-      - alert: KafkaRecordsPastRetention
-        expr: sum by (job, namespace, kafka_cluster, topic) (increase(odradek_topic_records_past_retention_total{topic!=""}[10m])) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: 'Topic {{ $labels.topic }} receives records that are already past its retention'
-          runbook: docs/operations/alerts.md#kafkarecordspastretention
 
   - name: kafka-consumers
     rules:

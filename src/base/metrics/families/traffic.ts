@@ -8,11 +8,6 @@ export const trafficFamilies = {
   recordsOut: counter('odradek_topic_records_out_total', 'Offsets sent to consumers: records, markers and gaps left by compaction.', [
     'topic',
   ]),
-  recordsPastRetention: counter(
-    'odradek_topic_records_past_retention_total',
-    'Produced records whose timestamps were already older than retention.ms.',
-    ['topic'],
-  ),
   bytesIn: byTopic('bytesin', 'Bytes appended as the leader.'),
   bytesOut: byTopic('bytesout', 'Bytes of records sent to consumers.'),
   bytesRejected: byTopic('bytesrejected', 'Bytes of batches that exceeded max.message.bytes.'),

@@ -6,6 +6,7 @@ import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isRestoring } from '../../../metadata/mirrors.ts'
+import { arrivalTimeField } from '../../../protocol/arrival-time.ts'
 import { type CompactionState, compactionStateField } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
@@ -243,7 +244,11 @@ export function fetched(
   }
   if (read === null || !getsCompactionState(requested, fetcher)) return response
   const isCatchingUp = requested.fetchOffset < Math.max(highWatermark, compactionEnd(hosted.log.compactionState))
-  return isCatchingUp ? { ...response, ...compactionFieldOf(hosted) } : response
+  if (!isCatchingUp) return response
+  // A mirror dates the records itself, like any cluster that receives them.
+  const arrivedAt = isFollower(fetcher) && read.sizeBytes > 0 ? hosted.log.arrivalOf(read.startOffset, read.endOffset) : null
+  const fields = compactionFieldOf(hosted)
+  return { ...response, ...(arrivedAt === null ? fields : arrivalTimeField.write({ arrivedAt: Math.ceil(arrivedAt) }, fields)) }
 }
 
 /**

@@ -31,7 +31,6 @@ import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAp
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
 import type { ClusterClock } from '../../channels/cluster-clock.ts'
-import type { RecordsPastRetention } from './records-past-retention.ts'
 import { JobRules } from './job-rules.ts'
 import { fromClient } from '../../../log/append-plan.ts'
 
@@ -48,7 +47,6 @@ export interface ProduceDeps {
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
   readonly clientState: ClientStateLimits
-  readonly pastRetention: RecordsPastRetention
   /** Reports a failed write. The directory may be full or faulty. */
   readonly onDiskError: OnDiskError
 }
@@ -425,7 +423,6 @@ class ProduceOperation implements BatchSource {
       )
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
       if (mayBeShared) this.sharedIds.onStored(partition, header, this.context)
-      if (outcome.kind === 'appended') this.deps.pastRetention.onAppended(partition, header, now, this.context)
       const result: PartitionResult = {
         index: partition.partition,
         errorCode: ErrorCode.NONE,

@@ -13,7 +13,6 @@ import type { ShareRetention } from '../../share/unfinished/share-retention.ts'
 import { lateTransactionPartitions } from '../../transactions/late-transactions.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
 import { findingPartitionsMax } from '../../client-state/recent-findings.ts'
-import type { RecordsPastRetention } from '../produce/records-past-retention.ts'
 
 const logIntervalMs: Millis = 600_000
 
@@ -23,7 +22,6 @@ export interface ClientReportDeps {
   readonly view: { readonly config: ServerConfig }
   readonly hosted: HostedPartitions
   readonly clientState: ClientStateLimits
-  readonly pastRetention: Pick<RecordsPastRetention, 'findings'>
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
   readonly shareRetention: Pick<ShareRetention, 'findings'>
   readonly queueMonitor: Pick<QueueMonitor, 'findings'>
@@ -51,7 +49,7 @@ export function withClientReport(deps: ClientReportDeps, describeLogDirs: Handle
           'offset-beyond-log-end',
           `Group ${quoted(subject)} has committed offsets beyond the end of ${partitions.join(', ')}. Reset them.`,
         )
-      const findings = [...deps.clientState.findings(), ...deps.pastRetention.findings(), ...hanging, ...offsets, ...shares, ...stalls]
+      const findings = [...deps.clientState.findings(), ...hanging, ...offsets, ...shares, ...stalls]
       if (findings.length === 0 || typeof response !== 'object') return response
       return { ...response, ...clientFindingsField.write({ findings }, response) }
     })

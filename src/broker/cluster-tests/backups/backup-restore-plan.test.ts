@@ -13,6 +13,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ask, createTopic } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { replicaOn } from '../../../sim/combined/context.ts'
 import { MemoryBucket } from '../../../sim/tiered-storage/memory-bucket.ts'
 import { offsetOf, start } from './backup-restore-fixture.test.ts'
 
@@ -115,16 +116,18 @@ test("a restore stops short of a follower's full disk, and continues when there 
   assert.equal((await read()).length, 20)
 })
 
-test('expired records refuse only a restore that would be in vain', async () => {
-  const { world, backUp, restore, data, findings } = await setUp()
+test('restored records stay for the retention, however old they are', async () => {
+  const { world, backUp, restore, data, findings } = await setUp(1, { 'log.retention.check.interval.ms': '10000' })
   const old = data(0, ['a'], { timestamp: world.clock.wall() - 700_000 })
-  const topic = (name: string, ...batches: Buffer[]) => ({ name, logs: [{ batches }], configs: { 'retention.ms': '600000' } })
-  await backUp([topic('all', old), topic('some', old, data(1, ['b'])), topic('none', data(0, ['a']))])
-  for (const options of [{}, { topics: ['some'] }, { topics: ['all'], allowExpired: true }]) assert.equal(await findings(options), '')
-  for (const topics of [['all', 'none'], ['al.']]) await assert.rejects(restore({ topics }), /deleted at once: all\..*--keep-expired/)
-  assert.match(await findings({ keepExpired: true }), /: all, some\..*topic alter TOPIC -c retention.ms=600000/)
-  await restore({ keepExpired: true })
-  assert.match(await findings({ configs: [{ name: 'retention.ms', value: '-1' }] }), /^-c retention.ms has no effect.*attempt: none\./)
+  await backUp([{ name: 'old', logs: [{ batches: [old] }], configs: { 'retention.ms': '60000' } }])
+  assert.equal(await findings(), '')
+  await restore({})
+  const logStartAfter = async (ms: number) => {
+    await world.clock.advance(ms)
+    return replicaOn(world, 1, 'old')?.log.logStartOffset
+  }
+  assert.deepEqual([await logStartAfter(50_000), await logStartAfter(30_000)], [0, 2])
+  assert.match(await findings({ configs: [{ name: 'retention.ms', value: '-1' }] }), /^-c retention.ms has no effect.*attempt: old\./)
 })
 
 test('ACLs are refused exactly if the brokers would lose ClusterAction', async () => {

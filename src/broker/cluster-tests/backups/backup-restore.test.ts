@@ -82,11 +82,8 @@ test('a topic gets settings that suit the cluster, and an existing topic is refu
     restore({ renames: new Map([['t', 'u']]), configs: [{ name: 'typo', value: '1' }] }),
     /Unknown topic config name: typo/,
   )
-  const { plan } = await restore({ topics: ['t'], renames: new Map([['t', 'u']]), allowExpired: true })
-  assert.match(
-    plan.topics[0]?.warnings.join('\n') ?? '',
-    /gets 1.*no tiered.*vendor\.key.*keeps retention.ms=60000 as.*from 2 to 1.*older than/s,
-  )
+  const { plan } = await restore({ topics: ['t'], renames: new Map([['t', 'u']]) })
+  assert.match(plan.topics[0]?.warnings.join('\n') ?? '', /gets 1.*no tiered.*vendor\.key.*keeps retention.ms=60000 as.*from 2 to 1/s)
   assert.match(plan.warnings.join(), /new range of producer ids.*odradek mirror update LINK/)
   assert.deepEqual((await world.run(Settings.of(world.admin(), 'topic', 'u'))).ownKeys, ['min.insync.replicas', 'retention.ms'])
   assert.deepEqual([await read('t'), await read('u')], [[], ['0:a']])
@@ -169,7 +166,7 @@ test('a cluster restores its own deleted queue, and a live topic whose open tran
 
   const { plan, failed } = await restore({ topics: ['jobs', 't'], exclude: ['dlq.jobs'], renames: new Map([['t', 'u']]) })
   assert.deepEqual(failed, [])
-  assert.match(plan.topics.find((it) => it.name === 'jobs')?.warnings.join() ?? '', /Finished jobs may be older than/)
+  assert.match(plan.topics.find((it) => it.name === 'jobs')?.warnings.join() ?? '', /deletes finished jobs by their timestamps/)
   assert.doesNotMatch(plan.warnings.join(), /producer ids/)
   assert.ok(world.image().nextProducerId < 2 ** 40, 'the cluster stays in its range of producer ids')
   await send(1)
@@ -190,7 +187,7 @@ test('a cluster restores its own deleted queue, and a live topic whose open tran
   assert.equal((await world.run(shareOffsets(admin, 'old')))[0]?.offset, 1)
 })
 
-test('the plan takes the latest cut, and warns of a doubtful choice and of old records in any partition', async () => {
+test('the plan takes the latest cut, and warns of a doubtful choice', async () => {
   const { world, store, backUp, data } = await start()
   const admin = world.admin()
   const plan = (at?: number) => world.run(planBackupRestore(admin, store, { at }))
@@ -198,9 +195,7 @@ test('the plan takes the latest cut, and warns of a doubtful choice and of old r
     world.run(BackupRun.start(new Repository(store, admin), { clusterId, selection: null, isFull: true }))
   const contents = { copiedBytes: 0, topics: [], groupOffsets: [], settings: noSettings, omissions: [] }
   const slow = await begin('old')
-  const logs = [{ batches: [data(0, ['a']), data(1, ['b'])] }, { batches: [data(0, ['c'], { timestamp: world.clock.wall() - 600_000 })] }]
-  await backUp([{ logs, configs: { 'retention.ms': '300000' } }])
-  assert.match((await plan()).topics[0]?.warnings.join() ?? '', /Some records are older than retention.ms/)
+  await backUp([{ logs: [{ batches: [data(0, ['a'])] }] }])
   const { id } = await world.run(slow.finish({ ...contents, cutAt: world.clock.wall() }))
   const { backupId, warnings } = await plan()
   assert.deepEqual([backupId, warnings], [id, []])
@@ -300,6 +295,6 @@ test('a recreated topic is refused, and a backup is good again once the lost one
   await assert.rejects(restore({ topics: ['t'], renames }), new RegExp(`created again.*--id ${lost.id} --rename t=old`, 's'))
   for (const name of ['t', 'other']) await remove(name)
   assert.notDeepEqual((await backUp()).worseThan, [])
-  await restore({ backupId: lost.id, renames, allowExpired: true })
+  await restore({ backupId: lost.id, renames })
   assert.deepEqual((await backUp()).worseThan, [])
 })

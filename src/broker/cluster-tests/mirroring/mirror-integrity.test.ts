@@ -167,7 +167,7 @@ test('a source that returns without the mirrored records does not empty the mirr
 
 for (const keepsDeletedRecords of [false, true]) {
   test(`an outdated retention ${keepsDeletedRecords ? 'of a link that opts out is reported as missing records' : 'deletes nothing'}`, async () => {
-    const { east, west } = await mirrored({ 'retention.ms': String(hourMs + 4_000) }, { keepsDeletedRecords })
+    const { east, west } = await mirrored({ 'retention.ms': '4000' }, { keepsDeletedRecords })
     await whilePaused(west, () => set(east, 'retention.ms', String(2 * hourMs)).then(() => west.clock.advance(syncMs)))
     assert.deepEqual(await status(west), keepsDeletedRecords ? [3, 3, 't records-missing'] : [0, 3])
     const promoted = west.run(promote(west.admin(), 'east', {}))

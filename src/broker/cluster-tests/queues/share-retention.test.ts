@@ -509,6 +509,7 @@ test('health warns at half of the retention, and counts the unfinished records t
   const member = await queue.member('hand made', 3)
   await member.acknowledge(0, ACCEPT, RELEASE, ACCEPT)
   member.close()
+  assert.equal(await queue.logStart(), 0)
   world.node(1).clock.wallShiftMs += dayMs
   assert.equal(await queue.warnings(), '')
   world.node(1).clock.wallShiftMs += 1.5 * dayMs

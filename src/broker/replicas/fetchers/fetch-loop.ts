@@ -281,7 +281,7 @@ export class FetchLoop {
     const isStale = (): boolean => !this.isFollowing(partition, leaderEpoch)
     if (action.type === 'append' && action.records.length >= this.longAppends.pieceBytes) {
       const { records } = action
-      const write = (bytes: number): boolean => isStale() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
+      const write = (bytes: number): boolean => isStale() || partition.writeAheadAsFollower(records, leaderEpoch, bytes, action.arrivedAt)
       await writeAhead(this.deps.ports.clock, records.length, this.longAppends.pieceBytes, write)
     }
     if (!isStale()) this.apply(action)
@@ -382,7 +382,7 @@ export class FetchLoop {
       if (!partition.replica.isInSyncFollower) return this.startOver(partition, action)
       return this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
     }
-    const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch)
+    const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch, action.arrivedAt)
     this.deps.throttle.onFetched(partition, action.records.length, action.highWatermark)
     if (outcome.kind === 'refused') {
       this.logger.log(partition, `Failed to append records from leader ${this.leader}: ${outcome.message}`)

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts'
-import type { Offset } from '../../../base/units.ts'
+import type { Offset, Timestamp } from '../../../base/units.ts'
 import { mayMissRemovals } from '../../../log/compaction/compaction-state.ts'
 import type { PartitionLog } from '../../../log/partition-log.ts'
 import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
@@ -98,18 +98,19 @@ export class ReplicaCopy {
     }
     if (outcome.sizeBytes === 0)
       throw new CopyError(`no batch at offset ${outcome.startOffset}, although the log end offset is ${this.source.logEndOffset}`)
-    for (const records of outcome.records) this.append(records)
+    const arrivedAt = this.source.arrivalOf(outcome.startOffset, outcome.endOffset)
+    for (const records of outcome.records) this.append(records, arrivedAt)
     this.followStart()
     return outcome.sizeBytes
   }
 
-  private append(records: Read['records'][number]): void {
+  private append(records: Read['records'][number], arrivedAt: Timestamp | null): void {
     const base = baseOffsetAt(records, 0)
     const { log } = this
     // The log start offset is inside this batch, which is copied whole.
     if (log.logStartOffset === log.logEndOffset && base < log.logEndOffset) log.truncateFullyAndStartAt(base)
     log.inheritCompactionState(this.source.compactionState)
-    const outcome = log.appendAsFollower(records, this.source.latestEpoch)
+    const outcome = log.appendAsFollower(records, this.source.latestEpoch, arrivedAt)
     if (outcome.kind === 'refused') throw new CopyError(`the future log rejected the batch at offset ${base}: ${outcome.message}`)
     if (outcome.skippedBatches > 0) throw new CopyError(`the batch at offset ${base} has a later leader epoch than the log`)
   }

@@ -268,7 +268,8 @@ export class ShareRetention {
     if (retentionBytes >= 0 && bytesFrom(hosted, first.firstOffset) > retentionBytes * riskFraction) return true
     if (retentionMs < 0) return false
     const { oldestTimestamp } = await countRecords(hosted, unfinished, { clock, readCommitted, bytesMax: oldestSearchBytes })
-    return oldestTimestamp !== null && clock.wall() - oldestTimestamp > retentionMs * riskFraction
+    const arrivedAt = hosted.log.firstArrivalAt(first.firstOffset)
+    return oldestTimestamp !== null && clock.wall() - Math.max(oldestTimestamp, arrivedAt) > retentionMs * riskFraction
   }
 }
 

@@ -1,6 +1,6 @@
 import { basename, dirname, resolve, sep } from 'node:path'
-import { type Disk, DiskError, type File, type Ports, type OpenOptions } from '../../../base/ports.ts'
-import type { Millis } from '../../../base/units.ts'
+import { type Disk, DiskError, type File, type FileTimes, type Ports, type OpenOptions } from '../../../base/ports.ts'
+import type { Millis, Timestamp } from '../../../base/units.ts'
 import { withFile } from '../../../base/with-file.ts'
 import { Slots } from '../../../base/concurrency/slots.ts'
 import { ReplacementOrder } from '../replacement-order.ts'
@@ -159,6 +159,14 @@ export class BusyFileDisk<Inner extends Disk = Disk> implements Disk {
 
   sizeOf(path: string): number {
     return this.inner.sizeOf(this.stored(path))
+  }
+
+  timesOf(path: string): FileTimes {
+    return this.inner.timesOf(this.stored(path))
+  }
+
+  setModifiedTime(path: string, time: Timestamp): void {
+    this.inner.setModifiedTime(this.find(path) ?? path, time)
   }
 
   readSmall(path: string): Buffer {

@@ -93,7 +93,6 @@ export class NewCluster {
       async (client, store) => {
         const plan = await planBackupRestore(client, store, {
           at,
-          allowExpired: this.cleansLogs,
           configs: this.cleansLogs ? [] : [{ name: 'retention.ms', value: '-1' }],
         })
         checkRule(plan.backupId === backupId, 'B-7', () => `a restore at ${at} chooses ${plan.backupId} instead of ${backupId}`)

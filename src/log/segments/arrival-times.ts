@@ -1,0 +1,102 @@
+// The promise: no record of a segment arrived in its partition after `latestBy`. Retention counts from that time, so a record stays for
+// `retention.ms` whatever its timestamp (decision 0196).
+//
+// The time is stored as the modification time of the log file, as Kafka does for records without a timestamp. Every write sets it, so
+// a crash, or a program that copies the file, can only make it later. `save` sets it back for a file whose records are older than itself.
+import type { Disk, FileTimes } from '../../base/ports.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
+
+/** One reading of the wall clock and the monotonic clock. */
+export interface Instant {
+  readonly wall: Timestamp
+  readonly mono: Millis
+}
+
+/** The true time is the monotonic time plus an offset between these two. */
+export interface ClockBounds {
+  readonly offsetMsMin: Millis
+  readonly offsetMsMax: Millis
+  /** How far this broker's wall clock is behind now, or 0. */
+  readonly behindMs: Millis
+}
+
+/** When the records of one segment arrived in their partition. */
+export class ArrivalTimes {
+  /** The arrival of the first record. It is only an estimate after a restart or a copy. */
+  first: Timestamp
+  private last: Timestamp
+  /** The monotonic time by which this process had the last record. */
+  private knownSince: Millis
+  /** Where `last` comes from. */
+  private source: 'file' | 'own-clock' | 'confirmed' = 'file'
+  private isSaved = true
+
+  /** The times of a file that was found at the monotonic time `mono`. */
+  constructor({ createdAt, modifiedAt }: FileTimes, mono: Millis) {
+    this.first = Math.min(createdAt, modifiedAt)
+    this.last = modifiedAt
+    this.knownSince = mono
+  }
+
+  /** For a segment without records, whose first append sets the times. */
+  static empty(now: Timestamp): ArrivalTimes {
+    return new ArrivalTimes({ createdAt: now, modifiedAt: now }, Infinity)
+  }
+
+  /** For a segment that replaces these, oldest first. */
+  static merged(parts: readonly ArrivalTimes[]): ArrivalTimes {
+    const merged = ArrivalTimes.empty(-Infinity)
+    merged.first = parts[0]?.first ?? 0
+    merged.knownSince = -Infinity
+    for (const { last, knownSince, source } of parts) {
+      merged.last = Math.max(merged.last, last)
+      merged.knownSince = Math.max(merged.knownSince, knownSince)
+      if (source === 'own-clock') merged.source = source
+    }
+    merged.isSaved = false
+    return merged
+  }
+
+  /** The last arrival, for another replica. Null while only this broker's clock vouches for it. */
+  get confirmed(): Timestamp | null {
+    return this.source === 'own-clock' ? null : this.last
+  }
+
+  /** The last arrival. A clock that was ahead may have dated it, so the time that has passed since limits it. */
+  latestBy(now: Instant): Timestamp {
+    return Math.min(this.last, now.wall - Math.max(0, now.mono - this.knownSince))
+  }
+
+  /** With `isCopy`, `wall` is the confirmed arrival of the records at another replica. */
+  onAppend(wall: Timestamp, mono: Millis, isFirst: boolean, isCopy: boolean): void {
+    if (isFirst) this.first = wall
+    this.last = isCopy && !isFirst ? Math.max(this.last, wall) : wall
+    this.knownSince = mono
+    if (!isCopy) this.source = 'own-clock'
+    else if (isFirst) this.source = 'confirmed'
+    this.isSaved = false
+  }
+
+  /** A truncation has changed the file's time. */
+  onTruncation(): void {
+    this.isSaved = false
+  }
+
+  /** Corrects an arrival that a wrong clock has dated. */
+  confirm({ offsetMsMin, offsetMsMax, behindMs }: ClockBounds): void {
+    const { source, knownSince } = this
+    const [earliest, latest] = [Math.floor(knownSince + offsetMsMin), Math.ceil(knownSince + offsetMsMax)]
+    this.source = 'confirmed'
+    // A crash may have left the file with the time of this broker's clock. That is only a guess, so it is not stored.
+    if (source === 'file' && behindMs > 0) this.last = Math.max(this.last, Math.min(this.last + behindMs, earliest))
+    if (source !== 'own-clock') return
+    this.last = Math.min(Math.max(this.last, earliest), latest)
+    this.first = Math.min(this.first, this.last)
+    this.isSaved = false
+  }
+
+  save(disk: Disk, path: string): void {
+    if (!this.isSaved) disk.setModifiedTime(path, this.last)
+    this.isSaved = true
+  }
+}
