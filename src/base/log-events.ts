@@ -281,6 +281,7 @@ export const logEvents = {
     'group-epoch-bumped': 'The members or subscriptions of a consumer-protocol group changed.',
     'group-member-removed': 'A member left its group, or missed the named deadline.',
     'group-converted': 'A group changed between the classic and the consumer protocol.',
+    'group-evicted': 'The groups were near their memory limit, so the offsets of the longest abandoned group were deleted.',
     'group-deleted': 'A group was deleted, or expired with its offsets.',
     'share-finished-records-deleted': 'The log start offset passed old records that all share groups have finished.',
     'share-offset-out-of-range':

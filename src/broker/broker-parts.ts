@@ -182,10 +182,11 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   })
   const shareStalls = new ShareStalls(ports.clock, shares)
   const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost, stalls: shareStalls })
-  const groups = new GroupCoordinator({
+  const groups: GroupCoordinator = new GroupCoordinator({
     ...ports,
     clientState,
     retention: context.retention,
+    logStarts: { read: (wanted) => exporterMetrics.startOffsets.read(wanted) },
     persister,
     get site() {
       return view.site

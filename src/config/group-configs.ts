@@ -50,6 +50,8 @@ export interface GroupConfigs {
   readonly offsetsLoadBufferSize: number
   /** `offsets.retention.minutes`, converted to milliseconds. */
   readonly offsetsRetentionMs: Millis
+  /** `offsets.retention.minutes` is not set, so an older offset stays while a consumer could resume from it. */
+  readonly keepsReadableOffsets: boolean
   readonly offsetsRetentionCheckIntervalMs: Millis
   /** The codec id in a batch's attributes: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
   readonly offsetsTopicCompressionCodec: number
@@ -98,6 +100,7 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
     offsetsCommitTimeoutMs: values.number('offsets.commit.timeout.ms'),
     offsetsLoadBufferSize: values.number('offsets.load.buffer.size'),
     offsetsRetentionMs: values.number('offsets.retention.minutes') * minuteMs,
+    keepsReadableOffsets: !values.has('offsets.retention.minutes'),
     offsetsRetentionCheckIntervalMs: values.number('offsets.retention.check.interval.ms'),
     offsetsTopicCompressionCodec: values.number('offsets.topic.compression.codec'),
     offsetsTopicNumPartitions: values.number('offsets.topic.num.partitions'),

@@ -64,12 +64,16 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   }
 
   /** Submits a command that deletes by time to every loaded partition, with the limits that its replicas agree on. */
-  async expire(retention: Pick<RetentionAgreement, 'limitsOf'>, commandOf: (agreed: RetentionLimits) => Command): Promise<void> {
+  async expire(
+    retention: Pick<RetentionAgreement, 'limitsOf'>,
+    commandOf: (agreed: RetentionLimits) => Command | Promise<Command>,
+  ): Promise<void> {
     const expireIn = async ({ hosted, coordinated }: Entry<CoordinatedPartition<Command, Rec, Reply>>): Promise<void> => {
       const agreed = await retention.limitsOf(hosted)
+      if (agreed === null || !coordinated.isActive) return
       // This broker's clock dates the entries. While it is behind, the others' clocks would expire new ones.
-      if (agreed !== null && coordinated.isActive)
-        coordinated.submitInternal(commandOf({ ...agreed, now: Math.min(agreed.now, this.clock.wall()) }))
+      const command = await commandOf({ ...agreed, now: Math.min(agreed.now, this.clock.wall()) })
+      if (coordinated.isActive) coordinated.submitInternal(command)
     }
     await Promise.all(Array.from(this.entries.values(), expireIn))
   }

@@ -42,6 +42,7 @@ class Groups {
     addTopic(image, 'orders', { partitions })
     const config = fakeConfig({ 'group.consumer.assignment.interval.ms': '0' })
     this.coordinator = new GroupCoordinator({
+      logStarts: { read: () => Promise.resolve(() => undefined) },
       clientState: new ClientStateLimits({ clock, log }, { config, image: { nextProducerId: 0 } }),
       retention: { limitsOf: () => Promise.resolve(null) },
       persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },

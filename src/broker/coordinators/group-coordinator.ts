@@ -9,12 +9,14 @@ import type {
   GroupCommand,
   GroupReply,
   GroupResponse,
+  ReadableOffsets,
   TransactionMarker,
   TopicDeletion,
 } from '../../coordinators/groups/commands.ts'
 import { GroupStateMachine, type GroupView } from '../../coordinators/groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
-import { GroupBudget } from '../../coordinators/groups/memory/group-budget.ts'
+import { evictionFraction } from '../../coordinators/groups/memory/eviction.ts'
+import { GroupBudget, measurementKeptMs } from '../../coordinators/groups/memory/group-budget.ts'
 import { overBudgetReply, refusedReply } from '../../coordinators/groups/replies.ts'
 import { noStateVersion } from '../../coordinators/share/state/state-version.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
@@ -35,6 +37,7 @@ import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { MemberConnections } from './member-connections.ts'
 import { partitionOfKey } from '../../protocol/partition-of-key.ts'
+import { findReadableOffsets, type LogStarts } from './readable-offsets.ts'
 import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
 import { Standbys } from './standbys.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
@@ -43,6 +46,7 @@ export interface GroupCoordinatorOptions extends BrokerView, CoordinatorOptions 
   readonly clientState: ClientStateLimits
   readonly containedErrors: ContainedErrors
   readonly retention: Pick<RetentionAgreement, 'limitsOf'>
+  readonly logStarts: LogStarts
   readonly wakeQueue: WakeQueue
   readonly persister: ShareStateChangesDeps['persister']
 }
@@ -95,6 +99,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     for (const stateMachine of this.stateMachines()) stateMachine.measure(visit)
   })
   private nextExpiry: Millis = NEVER
+  private lastExpiry: Millis = -Infinity
   private readonly codec: Codec
 
   constructor(options: GroupCoordinatorOptions) {
@@ -228,9 +233,21 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
     if (!(stateMachine instanceof GroupStateMachine && 'context' in command)) return null
     const growth = stateMachine.growthOf(groupId, command)
-    if (growth === null || this.budget.admit(growth, clientState.limitOf('groups'), clock.mono())) return null
+    if (growth === null) return null
+    this.maybeExpireEarly()
+    if (this.budget.admit(growth, clientState.limitOf('groups'), clock.mono())) return null
     const reply = overBudgetReply(command, clientState.refuse('groups', groupId, command.context))
     return this.confirmLeadership(groupId).then((error) => (error === null ? reply : refusedReply(command, error)))
+  }
+
+  /** Abandoned groups must free their memory before the limit refuses new ones. */
+  private maybeExpireEarly(): void {
+    const { clientState, clock, wakeQueue } = this.options
+    const at = Math.max(clock.mono(), this.lastExpiry + measurementKeptMs)
+    const bytesMax = clientState.limitOf('groups')
+    if (this.nextExpiry === NEVER || this.nextExpiry <= at || bytesMax === Infinity || this.usedBytes <= bytesMax * evictionFraction) return
+    this.nextExpiry = at
+    wakeQueue.schedule(this)
   }
 
   /** Adds the setting to Kafka's message for a full share group, and reports the refusal to `health`. */
@@ -349,9 +366,23 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   wake(now: Millis): void {
     const { config, retention, containedErrors } = this.options
     this.nextExpiry = now + config.offsetsRetentionCheckIntervalMs
+    this.lastExpiry = now
+    let found: Promise<ReadableOffsets> | undefined
     this.partitions
-      .expire(retention, (agreed) => ({ api: 'expire', wallTime: this.expiryTimeOf(agreed) }))
+      .expire(retention, async (agreed) => {
+        const isKeeping = config.keepsReadableOffsets || agreed.keepsReadableOffsets
+        const readable = isKeeping ? await (found ??= this.findReadableOffsets()) : undefined
+        return { api: 'expire', wallTime: this.expiryTimeOf(agreed), readable }
+      })
       .catch((error: unknown) => containedErrors.report('task', 'Failed to expire offsets', error))
+  }
+
+  private findReadableOffsets(): Promise<ReadableOffsets> {
+    const { logStarts, clientState, clock } = this.options
+    return findReadableOffsets(
+      { logStarts, bytesMax: clientState.limitOf('groups'), stateMachines: () => this.stateMachines() },
+      clock.wall(),
+    )
   }
 
   /** The latest time at which this broker's own settings expire no more than the agreed limits do. */
@@ -366,9 +397,10 @@ export class GroupCoordinator implements GroupCoordinatorPort {
    * jump keeps its offsets.
    */
   async skipTime(ms: Millis): Promise<void> {
-    const { clock } = this.options
+    const { clock, config } = this.options
+    const readable = config.keepsReadableOffsets ? await this.findReadableOffsets() : undefined
     for (const coordinated of this.partitions.all()) {
-      await coordinated.runToCompletion({ api: 'expire', wallTime: clock.wall() })
+      await coordinated.runToCompletion({ api: 'expire', wallTime: clock.wall(), readable })
       await coordinated.runToCompletion({ api: 'skipTime', ms })
     }
   }

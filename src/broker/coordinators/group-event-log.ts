@@ -3,6 +3,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { quoted } from '../../base/log-text.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { clientStates } from '../../config/client-state-configs.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import type { GroupEvent, RemovalReason } from '../../coordinators/groups/state.ts'
 
@@ -41,6 +42,12 @@ export class GroupEventLog {
         groupId,
         (group) => `Member ${quoted(event.memberId)} in group ${group} ${removalTexts[event.reason]}`,
       )
+    } else if (event.kind === 'evicted') {
+      // Unlike the other lines, this one is the only trace of a loss, so it has no rate limit. The memory limit bounds its number.
+      const message =
+        `Deleting the offsets of the abandoned group ${quoted(groupId)}, because the groups are near ${clientStates.groups.key}. ` +
+        'If it returns, it starts at its auto.offset.reset. Delete unused groups, or raise the limit.'
+      this.log.write('warn', 'group-evicted', message, { groupId })
     } else if (event.kind === 'preparingRebalance') {
       const text = `in state ${event.state} with old generation ${event.generation}`
       this.write('group-rebalancing', groupId, (group) => `Preparing to rebalance group ${group} ${text}`)

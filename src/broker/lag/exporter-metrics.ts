@@ -30,7 +30,7 @@ export class ExporterMetrics {
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
   readonly endOffsets: EndOffsets
-  private readonly startOffsets: EndOffsets
+  readonly startOffsets: EndOffsets
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
   readonly backlogs: Backlogs
   readonly progress: ProgressMonitor

@@ -12,9 +12,10 @@ const right: RetentionLimits = {
   producerIdExpirationMs: 140,
   transactionalIdExpirationMs: 150,
   offsetsRetentionMs: 160,
+  keepsReadableOffsets: false,
   deletedTopicRetentionMs: 170,
 }
-const limits = Object.keys(right).filter((it) => it !== 'now') as Limit[]
+const limits = Object.keys(right).filter((it) => it !== 'now' && it !== 'keepsReadableOffsets') as Limit[]
 const withLimits = (value: number): RetentionLimits => ({ ...right, ...Object.fromEntries(limits.map((it) => [it, value])) })
 const wrongVotes = [{ ...right, now: 5_000 }, { ...right, now: 200 }, withLimits(0), withLimits(900), withLimits(-1), withLimits(2 ** 63)]
 
@@ -66,6 +67,12 @@ test('one wrong broker of three changes nothing, whichever broker polls', () => 
     assert.deepEqual(agreedLimits(pollOf([1, 2, 3], [wrong, right, right])), right)
     assert.deepEqual(agreedLimits(pollOf([1, 2, 3], [right, right, wrong])), right)
   }
+})
+
+test('readable offsets expire only if most brokers set offsets.retention.minutes', () => {
+  const unset = { ...right, keepsReadableOffsets: true }
+  assert.equal(agreedLimits(pollOf([1, 2, 3], [right, unset, unset]))?.keepsReadableOffsets, true)
+  assert.equal(agreedLimits(pollOf([1, 2, 3], [right, right, unset]))?.keepsReadableOffsets, false)
 })
 
 test('a slow poll does not shorten the retention of tombstones, and brings no other deletion forward', () => {

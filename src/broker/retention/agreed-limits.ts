@@ -17,10 +17,12 @@ export interface RetentionLimits {
   readonly producerIdExpirationMs: Millis
   readonly transactionalIdExpirationMs: Millis
   readonly offsetsRetentionMs: Millis
+  /** `offsets.retention.minutes` is not set. */
+  readonly keepsReadableOffsets: boolean
   readonly deletedTopicRetentionMs: Millis
 }
 
-export type Limit = Exclude<keyof RetentionLimits, 'now'>
+export type Limit = Exclude<keyof RetentionLimits, 'now' | 'keepsReadableOffsets'>
 export type AgeLimit = Exclude<Limit, 'retentionBytes' | 'deleteRetentionMs'>
 
 export interface CastVote extends RetentionLimits {
@@ -119,6 +121,7 @@ export function agreedLimits(poll: Poll): RetentionLimits | null {
     producerIdExpirationMs: age('producerIdExpirationMs'),
     transactionalIdExpirationMs: age('transactionalIdExpirationMs'),
     offsetsRetentionMs: age('offsetsRetentionMs'),
+    keepsReadableOffsets: lowestAllowed(quorums, (vote) => Number(vote.keepsReadableOffsets)) > 0,
     deletedTopicRetentionMs: age('deletedTopicRetentionMs'),
   }
   assertMostAgree(poll, agreed)

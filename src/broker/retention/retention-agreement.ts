@@ -148,6 +148,7 @@ export class RetentionAgreement {
       producerIdExpirationMs: view.config.producerIdExpirationMs,
       transactionalIdExpirationMs: view.config.transactionalIdExpirationMs,
       offsetsRetentionMs: view.config.offsetsRetentionMs,
+      keepsReadableOffsets: view.config.keepsReadableOffsets,
       deletedTopicRetentionMs: view.config.deletedTopicRetentionMs,
     }
   }

@@ -170,7 +170,9 @@ export const groupsRows: readonly ConfigKey[] = [
   }),
   int('offsets.retention.minutes', 10080, 'high', {
     valid: atLeast(1),
-    does: 'Time offsets are retained after their group becomes empty or, for standalone consumers, after the last commit.',
+    does: 'Time offsets are retained after their group becomes empty or, for standalone consumers, after the last commit. If it is not set, an older offset stays until the record at that offset is deleted.',
+    ours: 10080,
+    because: 'Unless the key is set, a stopped group keeps its offsets as long as their records, so it skips no backlog.',
   }),
   int('offsets.topic.compression.codec', 0, 'high', {
     does: 'Compression codec of `__consumer_offsets`: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.',

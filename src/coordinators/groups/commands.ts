@@ -1,4 +1,4 @@
-import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import type { apis } from '../../protocol/apis.ts'
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
@@ -90,10 +90,22 @@ export interface StagedOffsets extends Pick<StagedOnBroker, 'groups'> {
   readonly isComplete: boolean
 }
 
-/** Checks for expired offsets and groups (`offsets.retention.check.interval.ms`). */
-export interface ExpireCommand {
-  readonly api: 'expire'
+/** The facts that decide which offsets outlast `offsets.retention.minutes`. */
+export interface ReadableOffsets {
+  /** Undefined if it is unknown. */
+  readonly logStartOf: (topicId: Uuid, partition: number) => Offset | undefined
+  readonly evictedGroups: ReadonlySet<string>
+}
+
+export interface ExpiryCheck {
   readonly wallTime: Timestamp
+  /** Without it, offsets expire by time alone, as in Kafka. */
+  readonly readable?: ReadableOffsets | undefined
+}
+
+/** Checks for expired offsets and groups (`offsets.retention.check.interval.ms`). */
+export interface ExpireCommand extends ExpiryCheck {
+  readonly api: 'expire'
 }
 
 /** Postpones deadlines after writes were impossible for `byMs`, during which the members' requests were rejected. */

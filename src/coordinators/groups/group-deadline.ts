@@ -1,4 +1,5 @@
 import type { Timestamp } from '../../base/units.ts'
+import type { ExpiryCheck } from './commands.ts'
 
 /** The deadlines of a classic group. */
 export type ClassicDeadline =
@@ -27,7 +28,7 @@ export type StreamsDeadline =
 
 /** Cleanup work that did not fit in one batch and continues at a deadline. */
 export type OffsetsDeadline =
-  | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[]; readonly wallTime: Timestamp }
+  | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[]; readonly check: ExpiryCheck }
   | { readonly kind: 'offsetsOfDeletedTopics' }
   | { readonly kind: 'keptOffsetsExpiry'; readonly wallTime: Timestamp }
 

@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { Deadlines } from '../../base/deadlines.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
-import type { Millis, Offset } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 import { activateClassicGroups } from './classic/activation.ts'
@@ -12,7 +12,7 @@ import { joinGroup } from './classic/join.ts'
 import { leaveGroup } from './classic/leave.ts'
 import { replayGroupMetadata } from './classic/replay.ts'
 import { syncGroup } from './classic/sync.ts'
-import type { ApiCommand, GroupCommand, GroupReply, ShareGroupApi } from './commands.ts'
+import type { ApiCommand, GroupCommand, GroupReply, ReadableOffsets, ShareGroupApi } from './commands.ts'
 import { activateConsumerGroups } from './consumer/activation.ts'
 import { heartbeatOfClassicMember, joinAsClassicMember, leaveAsClassicMember, syncAsClassicMember } from './consumer/classic/requests.ts'
 import { onConsumerDeadline } from './consumer/deadlines.ts'
@@ -23,12 +23,13 @@ import { onTopicsChanged } from './consumer/topics-changed.ts'
 import { endSession } from './end-session.ts'
 import type { GroupDeadline } from './group-deadline.ts'
 import { groupBytes, type Growth, growthOf, keptOffsetBytes } from './memory/estimates.ts'
+import type { AbandonedGroup } from './memory/eviction.ts'
 import type { VisitGroupSize } from './memory/group-budget.ts'
 import { maybeReportArrival } from './moved-groups.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
 import { activateOffsets, deleteOffsetsOfTopics, expireKeptOffsets } from './offsets/deleted-topics.ts'
-import { expireOffsets } from './offsets/expiry.ts'
+import { abandonedGroups, expireOffsets, partitionsOfDueOffsets } from './offsets/expiry.ts'
 import { listGroups } from './offsets/list-groups.ts'
 import { offsetCommit, txnOffsetCommit } from './offsets/offset-commit.ts'
 import { offsetDelete } from './offsets/offset-delete.ts'
@@ -108,6 +109,14 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
     return total
   }
 
+  partitionsOfDueOffsets(wallTime: Timestamp): Iterable<readonly [Uuid, number]> {
+    return partitionsOfDueOffsets(this.state, wallTime)
+  }
+
+  abandonedGroups(wallTime: Timestamp, logStartOf: ReadableOffsets['logStartOf']): Iterable<AbandonedGroup> {
+    return abandonedGroups(this.state, wallTime, logStartOf)
+  }
+
   growthOf(groupId: string, command: GroupCommand): Growth | null {
     return growthOf(this.state, groupId, command)
   }
@@ -162,7 +171,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         endSession(state, result, command)
         break
       case 'expire':
-        expireOffsets(state, result, command.wallTime)
+        expireOffsets(state, result, command)
         expireKeptOffsets(state, result, command.wallTime)
         break
       case 'stageOffsets':

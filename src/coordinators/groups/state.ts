@@ -61,6 +61,7 @@ export type RemovalReason = 'left' | 'disconnected' | 'truncated' | 'replaced' |
 
 export type GroupEvent = { readonly groupId: string } & (
   | { readonly kind: 'preparingRebalance'; readonly state: string; readonly generation: number }
+  | { readonly kind: 'evicted' }
   | { readonly kind: 'stabilized'; readonly generation: number; readonly members: number }
   | { readonly kind: 'memberRemoved'; readonly memberId: string; readonly reason: RemovalReason }
 )

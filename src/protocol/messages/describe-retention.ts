@@ -1,5 +1,5 @@
 // Odradek's own API by which the replicas of a partition agree on deletions. See decision 0196.
-import { int16, int32, int64, message, structs, uuid } from '../schema.ts'
+import { bool, int16, int32, int64, message, structs, uuid } from '../schema.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 
@@ -28,5 +28,7 @@ export const describeRetentionResponse = message('DescribeRetentionResponse', 20
     transactionalIdExpirationMs: int64('0+'),
     offsetsRetentionMs: int64('0+'),
     deletedTopicRetentionMs: int64('0+'),
+    /** `offsets.retention.minutes` is not set. */
+    keepsReadableOffsets: bool('0+', { tag: 0, default: false }),
   }),
 })

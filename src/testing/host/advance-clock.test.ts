@@ -39,7 +39,7 @@ test('compaction has run when advanceClock resolves', async (t) => {
 })
 
 test('sessions expire, and offsets expire only once their group has been empty for the retention period', async (t) => {
-  const { host, peer, createTopic } = await startFixture(t, { brokers: 1 })
+  const { host, peer, createTopic } = await startFixture(t, { brokers: 1, config: { 'offsets.retention.minutes': '10080' } })
   await createTopic()
   const broker = peer(1)
   const groupId = 'g'

@@ -8,7 +8,7 @@ import { expireIn } from './expiry.ts'
 export function onOffsetsDeadline(state: GroupsState, result: ResultBuilder, deadline: OffsetsDeadline): void {
   switch (deadline.kind) {
     case 'offsetsExpiry':
-      return expireIn(state, result, deadline.groupIds, deadline.wallTime)
+      return expireIn(state, result, deadline.groupIds, deadline.check)
     case 'offsetsOfDeletedTopics':
       return deleteOffsetsOfTopics(state, result, [])
     case 'keptOffsetsExpiry':

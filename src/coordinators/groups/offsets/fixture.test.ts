@@ -134,7 +134,7 @@ export class OffsetsHarness {
   }
 
   expire(): void {
-    this.result((result) => expireOffsets(this.state, result, this.wall))
+    this.result((result) => expireOffsets(this.state, result, { wallTime: this.wall }))
   }
 
   topicsChanged(...names: readonly string[]): void {

@@ -2,6 +2,9 @@
 const rule = [{ test: 'broker/retention/agreed-limits.test.ts' }]
 const cluster = [{ test: 'broker/retention/retention-agreement.test.ts' }]
 const simulation = [{ test: 'sim/retention/simulation.test.ts' }]
+const arrival = [{ test: 'log/arrival.test.ts' }]
+const oldTimestamps = [{ test: 'broker/cluster-tests/clients/old-timestamps.test.ts' }]
+const stoppedGroups = [{ test: 'broker/cluster-tests/clients/stopped-groups.test.ts' }]
 
 const limits = 'broker/retention/agreed-limits.ts'
 const agreement = 'broker/retention/retention-agreement.ts'
@@ -83,5 +86,95 @@ export const retentionMutants = [
     rule: 'RET-2',
     edits: [{ file: limits, find: 'hasWholeIsr && allVotes(poll).length > 1', replace: 'false' }],
     detectors: cluster,
+  },
+  {
+    name: 'arrival: retention counts from timestamps alone',
+    history: 'Kafka deletes a backfill at its next retention check',
+    rule: 'RET-3',
+    edits: [
+      {
+        file: 'log/segments/segment.ts',
+        find: 'Math.max(Number(this.maxTimestampEntry().timestamp), this.arrival.latestBy(now))',
+        replace: 'Math.min(Number(this.maxTimestampEntry().timestamp), this.arrival.latestBy(now))',
+      },
+    ],
+    detectors: arrival,
+  },
+  {
+    name: 'arrival: a wrong clock dates the records',
+    history: 'One broker whose clock is behind would delete new records with old timestamps',
+    rule: 'RET-3',
+    edits: [
+      {
+        file: 'log/segments/arrival-times.ts',
+        find: 'Math.min(Math.max(this.last, earliest), latest)',
+        replace: 'Math.min(this.last, latest)',
+      },
+    ],
+    detectors: arrival,
+  },
+  {
+    name: 'arrival: compaction restarts the retention',
+    history: 'Each pass writes a new file',
+    rule: 'RET-3',
+    edits: [
+      {
+        file: 'log/compaction/segment-rewriter.ts',
+        find: 'cleaned.saveArrival(log.ports.disk)',
+        replace: 'cleaned.arrival.onAppend(log.ports.clock.wall(), log.ports.clock.mono(), true, false)',
+      },
+    ],
+    detectors: oldTimestamps,
+  },
+  {
+    name: 'arrival: a new replica restarts the retention',
+    history: 'Regular moves would keep records for ever',
+    rule: 'RET-3',
+    edits: [
+      { file: 'broker/replicas/fetchers/fetch-loop.ts', find: 'action.leaderEpoch, action.arrivedAt)', replace: 'action.leaderEpoch)' },
+    ],
+    detectors: oldTimestamps,
+  },
+  {
+    name: 'arrival: remote segments expire by their timestamps',
+    history: 'A listing has only the maximum timestamp',
+    rule: 'RET-3',
+    edits: [
+      {
+        file: 'broker/tiered-storage/remote-arrivals.ts',
+        find: 'Math.max(Number(maxTimestamp), Math.min(',
+        replace: 'Math.min(Number(maxTimestamp), Math.min(',
+      },
+    ],
+    detectors: oldTimestamps,
+  },
+  {
+    name: 'readable offsets: an unknown log start lets an offset expire',
+    history: 'The leader can be down during the check',
+    rule: 'RET-4',
+    edits: [
+      {
+        file: 'coordinators/groups/offsets/expiry.ts',
+        find: 'logStart === undefined || committed',
+        replace: 'logStart !== undefined && committed',
+      },
+    ],
+    detectors: stoppedGroups,
+  },
+  {
+    name: 'readable offsets: the offset at the log start expires',
+    history: 'A group at the end of an empty log would skip the next record',
+    rule: 'RET-4',
+    edits: [
+      { file: 'coordinators/groups/offsets/expiry.ts', find: 'committed.offset >= logStart', replace: 'committed.offset > logStart' },
+    ],
+    detectors: stoppedGroups,
+  },
+  {
+    name: 'readable offsets: groups are evicted below the limit',
+    history: 'Eviction makes a returning group skip records',
+    rule: 'RET-4',
+    edits: [{ file: 'coordinators/groups/memory/eviction.ts', find: 'if (excessBytes <= 0) break', replace: '' }],
+    detectors: stoppedGroups,
   },
 ]
