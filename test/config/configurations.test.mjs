@@ -20,6 +20,7 @@ const differences = {
   'controller.quorum.election.backoff.max.ms': '500',
   'controller.quorum.election.timeout.ms': '500',
   'controller.quorum.fetch.timeout.ms': '700',
+  'errors.deadletterqueue.copy.record.enable': 'true',
   'max.connections': '10000',
   'metric.reporters': '',
   'queued.max.request.bytes': '268435456',

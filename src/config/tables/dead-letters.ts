@@ -15,6 +15,8 @@ export const deadLetterBrokerRows: readonly ConfigKey[] = [
 
 export const deadLetterGroupRows: readonly ConfigKey[] = [
   boolean('errors.deadletterqueue.copy.record.enable', false, 'medium', {
+    ours: true,
+    because: 'The group never delivers the record again, so its key and value would be lost when the source topic deletes it.',
     does: 'Copies the key and value of a record to the dead-letter topic. Otherwise a dead letter has only headers.',
   }),
   string('errors.deadletterqueue.topic.name', '', 'medium', {

@@ -13,6 +13,7 @@ import { properties } from './replay.mjs'
 import { subjects } from './sequences/all.mjs'
 
 const ownDefaults = new Map([
+  ['errors.deadletterqueue.copy.record.enable', 'true'],
   ['share.auto.offset.reset', 'earliest'],
   ['share.delivery.count.limit', null],
   ['share.isolation.level', 'read_committed'],

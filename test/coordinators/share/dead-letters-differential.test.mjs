@@ -47,22 +47,29 @@ after(async () => {
   if (isRecording) writeFileSync(recording, `${JSON.stringify(responses, null, 2)}\n`)
 })
 
-function scenario(name, run) {
+/** `adjust` applies the deliberate differences to Kafka's responses. */
+function scenario(name, run, adjust = (it) => it) {
   test(name, async () => {
     const found = await run()
     if (isRecording) responses[name] = found
-    else assert.deepEqual(found, responses[name])
+    else assert.deepEqual(found, underTest === 'kafka' ? responses[name] : adjust(responses[name]))
   })
 }
 
 const summaryOf = ({ name, value, configSource, configType, readOnly, synonyms }) =>
   `${name}=${value} source ${configSource} type ${configType} readOnly ${readOnly} synonyms [${synonyms.map((it) => `${it.name}=${it.value}:${it.source}`)}]`
 
-scenario('defaults', async () => ({
-  broker: (await describeConfigs(cluster.node(1), 'broker', '1', [prefix, autoCreate])).map(summaryOf),
-  group: (await describeConfigs(cluster.node(1), 'group', 'none', [topicName, copy])).map(summaryOf),
-  topic: (await describeConfigs(cluster.node(1), 'topic', 'jobs', [enable])).map(summaryOf),
-}))
+const withOwnDefaults = (kafka) => ({ ...kafka, group: kafka.group.map((it) => it.replaceAll(`${copy}=false`, `${copy}=true`)) })
+
+scenario(
+  'defaults',
+  async () => ({
+    broker: (await describeConfigs(cluster.node(1), 'broker', '1', [prefix, autoCreate])).map(summaryOf),
+    group: (await describeConfigs(cluster.node(1), 'group', 'none', [topicName, copy])).map(summaryOf),
+    topic: (await describeConfigs(cluster.node(1), 'topic', 'jobs', [enable])).map(summaryOf),
+  }),
+  withOwnDefaults,
+)
 
 scenario('validation', async () => {
   const changes = [
@@ -114,7 +121,7 @@ async function deadLettersOf(group, topic, partition, settings) {
 
 scenario('headers only, in the source partition modulo the partition count', async () => {
   await createTopic(cluster, 'dlq.headers', 2, { [enable]: 'true' })
-  return deadLettersOf('headers', 'dlq.headers', 1, {})
+  return deadLettersOf('headers', 'dlq.headers', 1, { [copy]: 'false' })
 })
 
 scenario('copies, in a topic that the broker creates', async () => {

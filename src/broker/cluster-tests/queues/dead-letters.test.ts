@@ -71,9 +71,9 @@ class Fixture {
     await this.world.clock.advance(200)
   }
 
-  /** Gives the group the dead-letter topic `dlq.GROUP`, with copies. */
+  /** Gives the group the dead-letter topic `dlq.GROUP`. It gets copies by default. */
   enable(group: string, settings: Settings = {}): Promise<void> {
-    return this.configure(ResourceType.GROUP, group, { [keys.topicName]: `dlq.${group}`, [keys.copyRecord]: 'true', ...settings })
+    return this.configure(ResourceType.GROUP, group, { [keys.topicName]: `dlq.${group}`, ...settings })
   }
 
   get writer() {
