@@ -29,6 +29,8 @@ func open(transactionalID string) (sarama.SyncProducer, error) {
 	}
 	config := sarama.NewConfig()
 	config.Version = version
+	// The brokers would recognize the default id.
+	config.ClientID = "orders"
 	config.Net.MaxOpenRequests = 1
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll

@@ -43,6 +43,8 @@ export interface KafkajsConnection extends KafkajsClient {
 
 const rememberedClientsMax = 10_000
 const versionsByApi: Partial<Record<ApiName, number>> = kafkajsVersions
+/** The default client ids of libraries that, if set to Kafka 2.0, begin a connection with the same Metadata request as kafkajs. */
+const otherLibraryClientId = /^(sarama$|kafka-python-)/
 
 /** The open connections whose requests all resemble those of kafkajs 2. */
 export class KafkajsConnections {
@@ -62,6 +64,7 @@ export class KafkajsConnections {
     const known = this.known.get(context.connection)
     if (known === null) return null
     if (context.apiVersion !== (versionsByApi[api] ?? context.apiVersion)) return this.exclude(context)
+    if (known === undefined && otherLibraryClientId.test(context.clientId)) return this.exclude(context)
     const connection = known ?? this.add(context, api === 'apiVersions')
     if (api === 'fetch') connection.role = 'fetcher'
     else if (!isSentByPlainProducer(api) && (connection.role === 'unknown' || connection.role === 'plain')) connection.role = 'other'

@@ -132,6 +132,34 @@ test('the concurrent requests of a connection are stored in order', async () => 
   )
 })
 
+test('a request does not overtake an earlier one while new connections to the leader are slow', async () => {
+  const { world, peerOf, start, send } = await setUp()
+  const producer = peerOf(1)
+  await send(producer, [1])
+  const removeRule = world.network.addRule({ from: placeOf(1), port: world.endpoint(2).port, action: 'drop', newOnly: true })
+  const [first, second] = [start(producer, [1]), start(producer, [1])]
+  await world.run(first)
+  const third = start(producer, [1])
+  await world.clock.advance(100)
+  removeRule()
+  const responses = await world.run(Promise.all([first, second, third]))
+  assert.deepEqual(
+    responses.map((it) => it.responses[0]?.partitionResponses[0]?.baseOffset),
+    [1, 2, 3],
+  )
+})
+
+test('a forwarded batch with acks=all is refused below the minimum ISR', async () => {
+  const { world, peerOf, admin, send, stored } = await setUp()
+  const configs = [{ name: 'min.insync.replicas', value: '2', configOperation: 0 }]
+  await admin(apis.incrementalAlterConfigs, { resources: [{ resourceType: 2, resourceName: 't', configs }], validateOnly: false })
+  await world.stop(3)
+  await world.until(() => world.partition('t', 1)?.isr.length === 1, 30_000)
+  await world.clock.advance(500)
+  assert.deepEqual(await send(peerOf(1), [1]), ['NOT_ENOUGH_REPLICAS'])
+  assert.deepEqual(stored(), [0, 0])
+})
+
 test('an idempotent producer that got a gateway stores nothing through it, and then gets the real leaders', async () => {
   const { peerOf, send, leadersAt, stored } = await setUp()
   const producer = peerOf(1)
@@ -147,6 +175,12 @@ test('another library that asks like kafkajs gets the real leaders after its fir
   assert.deepEqual(await leadersAt(metadataOnly), gatewayAt(1))
   assert.deepEqual(await send(writer, [0, 1], {}, 6), ['NONE', 'NOT_LEADER_OR_FOLLOWER'])
   for (const peer of [writer, metadataOnly, peerOf(1)]) assert.deepEqual(await leadersAt(peer), realLeaders)
+})
+
+test('sarama and kafka-python get the real leaders from their first request on, if they have their default client ids', async () => {
+  const { peerOf, leadersAt } = await setUp()
+  for (const clientId of ['sarama', 'kafka-python-2.2.15', 'kafka-python-producer-1'])
+    assert.deepEqual(await leadersAt(peerOf(1, 'node', clientId)), realLeaders)
 })
 
 test("a consumer's silent connection gets the real leaders after any idle time, and a producer beside it gets a gateway", async () => {
@@ -172,6 +206,10 @@ test("the gateway applies the client's rights and quota", async () => {
   const ops = [{ key: 'producer_byte_rate', value: 10, remove: false }]
   await admin(apis.alterClientQuotas, { entries: [{ entity: [{ entityType: 'user', entityName: null }], ops }], validateOnly: false })
   assert.ok((await world.run(start(alice, [0, 1]))).throttleTimeMs > 0)
+  const impostor = peerOf(1, 'alice', 'kafkajs-gateway-3')
+  const { responses, throttleTimeMs } = await world.run(start(impostor, [0, 0, 0, 1]))
+  assert.ok(throttleTimeMs > 0)
+  assert.equal(errorName(responses[0]?.partitionResponses.at(-1)?.errorCode ?? 0), 'NOT_LEADER_OR_FOLLOWER')
 })
 
 test('a broker whose principal may not write reports that, and names the real leaders', async () => {

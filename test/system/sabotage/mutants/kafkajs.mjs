@@ -1,7 +1,8 @@
 // Bugs in the workarounds that keep kafkajs from losing records, or from delivering aborted ones.
+const detectors = [{ test: 'broker/cluster-tests/clients/kafkajs-gateway.test.ts' }]
 const edit = (file, find, replace) => ({
   edits: [{ file: `broker/client-workarounds/kafkajs/${file}.ts`, find, replace }],
-  detectors: [{ test: 'broker/cluster-tests/clients/kafkajs-gateway.test.ts' }],
+  detectors,
 })
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -29,6 +30,34 @@ export const kafkajsMutants = [
     history: 'Hypothetical: the retry gives the same sequence numbers to other records',
     rule: 'CL-1',
     ...edit('gateway', 'if (isIdempotent && mayHaveGateway) return refuseProduce(request)', ''),
+  },
+  {
+    name: 'a kafkajs gateway forwards acks=all as acks=1',
+    history: 'Hypothetical: the leader then accepts the batch below the minimum ISR',
+    rule: 'CL-2',
+    ...edit('produce-forwarder', 'transactionalId: null, acks: request.acks,', 'transactionalId: null, acks: 1,'),
+  },
+  {
+    name: "a kafkajs gateway spreads a producer's requests over connections",
+    history: 'Hypothetical: a later request overtakes an earlier one',
+    rule: 'CL-3',
+    edits: [
+      { file: 'broker/channels/broker-channel.ts', find: 'destination.connections.find((it) => it.senders.has(sender)) ?? ', replace: '' },
+    ],
+    detectors,
+  },
+  {
+    name: "a client with a kafkajs gateway's client id has no quota",
+    history: 'Hypothetical: any client can choose that id',
+    rule: 'C-2',
+    edits: [
+      {
+        file: 'network/server/throttling/request-throttle.ts',
+        find: 'this.isExempt = (isNodeRequest(request, context) || isBrokerWrite) &&',
+        replace: 'this.isExempt = isKafkajsGatewayClientId(context.clientId) || (isNodeRequest(request, context) || isBrokerWrite) &&',
+      },
+    ],
+    detectors,
   },
   {
     name: 'kafkajs gets the batches of aborted transactions',
