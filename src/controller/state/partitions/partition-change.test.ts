@@ -419,6 +419,8 @@ const cases: Record<string, Case> = {
   'a sole replica does not resume on an empty disk': [{ ...offline, replicas: [1] }, {}, { hasReplica: oneOf() }, { leader: NO_NODE }],
   'a lossless comparison keeps the evidence, and needs no recovery': [{ ...offline, ...lastIsr([1, 2]) }, { mostComplete: 2, isLossless: true }, durable, { leaderRecoveryState: RECOVERED, ...lastIsr([1, 2]) }],
 
+  'a revocation moves the ELR to the front of the last known ELR': [{ isr: [1], eligibleLeaderReplicas: [3], lastKnownElr: [2] }, { isr: [1], revokesEligibility: true }, {}, { eligibleLeaderReplicas: [], lastKnownElr: [3, 2] }],
+  'a revocation leaves only the ISR complete': [{ isr: [1], ...lastIsr([1, 2]) }, { isr: [1], revokesEligibility: true }, durable, { lastIsr: { complete: [1], presumed: [2], isInDoubt: false } }],
   'a lossy replica moves to the last known ELR': [{ isr: [1, 2] }, { lossy: [2, 3] }, {}, { isr: [1], eligibleLeaderReplicas: [], lastKnownElr: [2] }],
   'the last known ELR ends when the ISR can commit': [{ isr: [1], lastKnownElr: [3] }, { isr: [1, 2] }, {}, { lastKnownElr: [] }],
   'the last known ELR loses an elected replica and the eligible ones': [{ ...offline, eligibleLeaderReplicas: [1, 2], lastKnownElr: [1, 2, 3] }, {}, {}, { lastKnownElr: [3] }],
