@@ -51,7 +51,9 @@ for (const [format, quorum, source] of [
 
     // The upgrade notes ask for this edit. No release has exported the line.
     const applied = stored.resourceFile.replace('    jobDelays: false\n', '')
-    for (const [origin, text] of Object.entries({ applied, exported: stored.exportedFile }))
+    // So do they for this one: release 0.7.0 exported its controller's default.
+    const exported = stored.exportedFile.replace(/^ {4}min\.insync\.replicas: "?1"?\n/m, '')
+    for (const [origin, text] of Object.entries({ applied, exported }))
       test(`do not differ from the file that the release ${origin}`, async () => {
         const { steps, drift } = await world.run(planResources(admin, parseResources(text, fileDeps)))
         assert.deepEqual([...steps.map(({ action, kind, name, details }) => ({ action, kind, name, details })), ...drift], [])
