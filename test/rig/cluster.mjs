@@ -173,7 +173,7 @@ class Cluster {
     for (const node of this.nodes) node.kill(signal)
     await Promise.all(this.nodes.map((node) => node.waitDown(60_000)))
     for (const node of this.nodes) {
-      node.kind = kind
+      node.become(kind)
       node.spawn()
     }
     await Promise.all(this.nodes.map((node) => node.waitListening()))
@@ -187,7 +187,7 @@ class Cluster {
   async swap(node, kind, signal = 'SIGTERM') {
     this.signal(node, signal)
     await node.waitDown(60_000)
-    node.kind = kind
+    node.become(kind)
     await node.restart()
   }
 

@@ -1,4 +1,5 @@
 // Formats, starts, signals and waits for one process of the cluster under test, Odradek or Kafka.
+import { execFileSync } from 'node:child_process'
 import { appendFileSync, closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve as resolvePath } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -171,6 +172,13 @@ export class Node {
     const { child, gone } = this.run([program, ...this.flags, ...args])
     this.child = child
     this.down = gone
+  }
+
+  /** Changes the program of a stopped node. Kafka cannot read the journal of a killed node, so this replays it, as the manual says. */
+  become(kind) {
+    if (kind === 'kafka' && this.kind === 'odradek')
+      execFileSync(process.execPath, [join(dist, 'app', 'main.js'), 'storage', 'replay-journal', '--config', this.file])
+    this.kind = kind
   }
 
   /** @param {NodeJS.Signals} [signal] */

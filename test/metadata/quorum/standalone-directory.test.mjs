@@ -21,7 +21,7 @@ async function takeTurns(cluster, kinds) {
   const node = cluster.node(1)
   const values = []
   for (const [turn, kind] of kinds.entries()) {
-    node.kind = kind
+    node.become(kind)
     await node.restart()
     await cluster.waitReady()
     const { finalizedFeatures } = await ask(

@@ -103,7 +103,7 @@ export class LoadedCluster {
     const step = `kill -9 of ${role} (${node.kind})`
     const gaps = describeGaps(await this.workload.progress(step))
     this.t.diagnostic(`${step}, fenced by ${(await this.cluster.activeController()).kind}: ${gaps}`)
-    node.kind = kind
+    node.become(kind)
     await node.restart()
     await this.rejoin(node, `node ${node.id} came back as ${kind}`)
   }

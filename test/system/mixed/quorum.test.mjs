@@ -237,7 +237,7 @@ test('a static quorum fails over from Odradek to Kafka and back, and Kafka start
     // The remaining voter cannot elect a leader alone, so it still names the killed node as the leader when Kafka starts.
     const killed = await quorum.leader()
     await stop(killed, 'SIGKILL')
-    killed.kind = 'kafka'
+    killed.become('kafka')
     await killed.restart()
     await quorum.addTopic()
     await quorum.waitReplicated()
