@@ -8,6 +8,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { neverFlush } from '../../sim/without-fsync.ts'
 
 const at = { topic: 't', partition: 0 }
 const limit = { timeoutMs: requestMs }
@@ -82,7 +83,7 @@ test("a follower's fsync of one partition does not delay other partitions from t
   const world = new ClusterWorld(2, 21)
   await world.startAll()
   await createTopic(world, 't', 2, { 'flush.messages': '1' }, 2)
-  await createTopic(world, 'u', 2, {}, 2)
+  await createTopic(world, 'u', 2, { 'flush.messages': neverFlush }, 2)
   const leader = world.leaderOf('t', 0)
   const lax = [0, 1].find((partition) => world.leaderOf('u', partition) === leader) ?? 0
   const follower = leader === 1 ? 2 : 1

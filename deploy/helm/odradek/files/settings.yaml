@@ -232,7 +232,6 @@ broker:
   odradek.controller.reachability.check.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.coordinator.standby.min.bytes: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.deleted.topic.retention.ms: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
-  odradek.durability.default: {"pattern":"(fsync|replication)","expected":"one of fsync, replication"}
   odradek.fetch.idle.max.wait.ms: {"pattern":"[+-]?\\d+","min":-1,"max":2147483647,"expected":"an integer of at least -1 and at most 2147483647"}
   odradek.fetch.session.max.partitions: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.fetch.verification.window.ms: {"pattern":"[+-]?\\d+","min":0,"max":600000,"isLong":true,"expected":"an integer of at least 0 and at most 600000"}
@@ -244,7 +243,6 @@ broker:
   odradek.http.ssl.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.internal.topic.protection.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.isolation.detection.enable: {"pattern":"(?i)true|false","expected":"true or false"}
-  odradek.kafkajs.producer.guard.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.kafkajs.rejoin.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.librdkafka.reconnect.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.link.check.enable: {"pattern":"(?i)true|false","expected":"true or false"}

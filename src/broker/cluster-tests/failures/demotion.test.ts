@@ -10,6 +10,7 @@ import { starveNode } from '../../../sim/campaign/slow/fault.ts'
 import { ask, createTopic } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, placeOf } from '../../../sim/cluster-world.ts'
 import { runsAllVariants } from '../../../sim/variants.ts'
+import { neverFlush } from '../../../sim/without-fsync.ts'
 
 const partitions = [0, 1, 2]
 /** Returns the function that ends the fault. */
@@ -159,7 +160,7 @@ test('one slow link demotes one of its ends', async () => {
 })
 
 test('fsyncs that no producer waits for count only beyond odradek.log.dir.slow.sync.ms', async () => {
-  const { world, victim, staysUnchanged, untilOut, untilRestored } = await loadedCluster()
+  const { world, victim, staysUnchanged, untilOut, untilRestored } = await loadedCluster({ topic: { 'flush.messages': neverFlush } })
   slowSyncs(300)(world, victim)
   await staysUnchanged(20_000)
   const heal = slowSyncs(2_500)(world, victim)
