@@ -16,7 +16,10 @@ const endlessSessions = { 'broker.session.timeout.ms': 600_000 }
 
 describe('faults', { concurrency: true }, () => {
   test('kill resets connections, refuses new ones and moves leadership without a session timeout', async (t) => {
-    const { host, createTopic, produce, values, partition } = await startFixture(t, { brokers: 3, config: { ...endlessSessions, 'min.insync.replicas': 1 } })
+    const { host, createTopic, produce, values, partition } = await startFixture(t, {
+      brokers: 3,
+      config: { ...endlessSessions, 'min.insync.replicas': 1 },
+    })
     await createTopic()
     await produce('a')
     const { leader } = partition()

@@ -87,7 +87,7 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
   const changed = withChanges(flags, description, before, given, sessions)
   const warnings = [...stored.warnings, ...changed.warnings]
-  if (flags.rollback !== true) checkTargetDefaults(flags, description, changed.intent, [before, journal?.state.intent ?? before], sessions)
+  checkTargetDefaults(flags, description, changed.intent, earlierIntents(before, journal), sessions)
   if (given === null && storedArchive !== null && before.release !== null && isNewer(storedArchive, before.release))
     warnings.push(`${path} is ${storedArchive.name}, but cluster.json names ${before.release.name}. To switch, pass it with --archive.`)
   let [after, intent] = [changed.intent, changed.intent]
@@ -114,6 +114,10 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   if (after.release?.digest === archive?.digest) after = withRelease(after, archive)
   const isCheckout = isCheckoutOf(flags, description)
   return { stored, isCheckout, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
+}
+
+function earlierIntents(before: Intent, journal: Journal | null): Intent[] {
+  return [before, journal?.state.intent ?? before]
 }
 
 /** The flags apply last, so they can end the choice of `replication` that an upgrade keeps. */

@@ -23,7 +23,8 @@ export function checkTargetDefaults(
   sessions: readonly Session[],
 ): void {
   const version = versionFor(target, sessions)
-  if (!hasKafkaDefaults(version)) return
+  // A rollback restores the settings with which that release ran.
+  if (flags.rollback === true || !hasKafkaDefaults(version)) return
   const replaced = earlier.filter((it) => !hasKafkaDefaults(versionFor(it, sessions)))
   const unset = [...requestedValues(flags)].flatMap(([name, value]) => (value === null ? name : []))
   const missing = missingSettings({ nodes, target, replaced, unset })

@@ -235,8 +235,7 @@ class Model {
       if (type === RELEASE && delays.has(offset)) this.retries.set(offset, { count, notBefore: this.now + (delays.get(offset) ?? 0) })
       if (type === RENEW) locks.set(offset, { member, until: this.now + lockMs, count })
       else locks.delete(offset)
-      if (type === ACCEPT) this.accepted.add(offset)
-      if (type === REJECT) this.rejected.add(offset)
+      this.noteOutcome(type, offset)
       if (result.kind === 'pending' && (type === ACCEPT || type === REJECT)) this.waiting.push({ writeId: result.writeId, offset })
     }
   }
@@ -298,6 +297,11 @@ class Model {
       this.locks.delete(offset)
       this.expectRetry(offset, lock.count, cause, this.now)
     }
+  }
+
+  private noteOutcome(type: number | undefined, offset: number): void {
+    if (type === ACCEPT) this.accepted.add(offset)
+    if (type === REJECT) this.rejected.add(offset)
   }
 
   private expectRetry(offset: number, count: number, cause: ReleaseCause, time: number): void {
