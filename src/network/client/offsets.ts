@@ -8,6 +8,10 @@ export const earliestTimestamp = -2
 export const latestTimestamp = -1
 export const earliestLocalTimestamp = -4
 
+/** ListOffsetsRequest.CONSUMER_REPLICA_ID and DEBUGGING_REPLICA_ID */
+const consumerReplicaId = -1
+const debuggingReplicaId = -2
+
 export interface ListedOffset extends TopicPartition {
   /** Null after an error, or if no record has the timestamp or a later one. */
   readonly offset: Offset | null
@@ -18,6 +22,8 @@ export interface ListedOffset extends TopicPartition {
 
 export interface ListOffsetsOptions extends RetryOptions {
   readonly readCommitted?: boolean
+  /** Includes the records above the high watermark, so the latest offset is the log end offset. */
+  readonly seesLogEnd?: boolean
   /** False reports LEADER_NOT_AVAILABLE at once for an offline partition. */
   readonly waitForLeaders?: boolean
 }
@@ -30,6 +36,7 @@ export async function listOffsets(
   options: ListOffsetsOptions = {},
 ): Promise<ListedOffset[]> {
   const isolationLevel = options.readCommitted === true ? 1 : 0
+  const replicaId = options.seesLogEnd === true ? debuggingReplicaId : consumerReplicaId
   const results = await client.toLeaders(
     partitions,
     async (leader, own, attempt) => {
@@ -37,7 +44,7 @@ export async function listOffsets(
         name,
         partitions: all.map((it) => ({ partitionIndex: it.partition, timestamp })),
       }))
-      const body = { replicaId: -1, isolationLevel, topics, timeoutMs: client.brokerTimeoutMs }
+      const body = { replicaId, isolationLevel, topics, timeoutMs: client.brokerTimeoutMs }
       const response = await client.toBroker(leader, clientApis.listOffsets, body, attempt)
       return response.topics.flatMap(({ name, partitions: all }) =>
         all.map(({ partitionIndex, errorCode, offset }) => ({ topic: name, partition: partitionIndex, errorCode, offset })),

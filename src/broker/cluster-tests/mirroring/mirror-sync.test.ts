@@ -189,6 +189,23 @@ test('a promotion without a fence waits until writes stop', async () => {
   assert.deepEqual(west.bytesOf(1, 't', 0, 7), east.bytesOf(1, 't', 0))
 })
 
+test('a promotion without a fence waits for records with acks=1 that the source has not committed', async () => {
+  const { east, west } = await startSites({ east: { nodes: 3 } })
+  await createTopic(east, 't', 3, { 'min.insync.replicas': '3' })
+  await link(west, east)
+  await untilState(west, 'mirroring')
+  const [leader = -1, follower = -1] = east.partition('t', 0)?.replicas ?? []
+  await east.stop(follower)
+  const written = await produceRaw(east, leader, { topic: 't', partition: 0 }, batchOf('a', 'b'), { acks: 1 })
+  assert.equal(written.errorCode, ErrorCode.NONE)
+  await alter(west, 'promote', { isSourceStopped: true })
+  await west.clock.advance(5 * syncMs)
+  assert.equal(mirrorOf(west.image(), 't')?.state, 'promoting')
+  east.start(follower)
+  await west.until(() => mirrorOf(west.image(), 't')?.state === 'stopped', 5 * syncMs)
+  assert.deepEqual(west.bytesOf(1, 't', 0, 2), east.bytesOf(leader, 't', 0))
+})
+
 test("a failback finds the divergence and the seal's aborts after a restart, and lowers local offsets", async () => {
   const { east, west } = await mirrored()
   const transaction = await beginTransaction(east)

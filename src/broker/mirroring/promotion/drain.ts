@@ -65,7 +65,8 @@ export class Drain {
   private async unfencedEnds({ context, client }: SourceRound, topics: readonly LinkTopic[]): Promise<Map<string, SourceEnd>> {
     const partitions = topics.flatMap(partitionsOf)
     const stableOffsets = await readEndOffsets(client, partitions, { readCommitted: true })
-    const endOffsets = await readEndOffsets(client, partitions)
+    // Below the minimum ISR, records that were acknowledged with acks=1 lie above the high watermark.
+    const endOffsets = await readEndOffsets(client, partitions, { seesLogEnd: true })
     const now = context.ports.clock.mono()
     const ends = new Map<string, SourceEnd>()
     const earlier = this.unchangedSince

@@ -102,13 +102,13 @@ export function leadersAmong(replicas: readonly ReplicaView[]): ReadonlyMap<stri
   return new Map(leaders.map((it) => [partitionName(it.topic.name, it.partition), it]))
 }
 
-/** The high watermarks or last stable offsets, by partition name. Unavailable partitions are missing. */
+/** The high watermarks, last stable offsets or log end offsets, by partition name. Unavailable partitions are missing. */
 export async function readEndOffsets(
   client: AdminClient,
   partitions: readonly TopicPartition[],
-  { readCommitted = false } = {},
+  { readCommitted = false, seesLogEnd = false } = {},
 ): Promise<ReadonlyMap<string, Offset>> {
-  const listed = await listOffsets(client, partitions, latestTimestamp, { ...oneAttempt, readCommitted })
+  const listed = await listOffsets(client, partitions, latestTimestamp, { ...oneAttempt, readCommitted, seesLogEnd })
   const denied = listed.find((it) => it.error === 'TOPIC_AUTHORIZATION_FAILED')
   if (denied !== undefined) check(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `list the offsets of topic ${denied.topic}`)
   return new Map(listed.flatMap(({ topic, partition, offset }) => (offset === null ? [] : [[partitionName(topic, partition), offset]])))

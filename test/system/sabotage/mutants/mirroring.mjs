@@ -18,6 +18,13 @@ export const mirroringMutants = [
     detectors: [{ test: 'broker/cluster-tests/clients/wiped-cluster.test.ts' }],
   },
   {
+    name: "a switch without a fence ends at the source's high watermark",
+    history: 'Below the minimum ISR, records that were acknowledged with acks=1 stayed behind on the source',
+    rule: 'M-5',
+    edits: [{ file: 'broker/mirroring/promotion/drain.ts', find: 'seesLogEnd: true', replace: 'seesLogEnd: false' }],
+    detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-sync.test.ts' }],
+  },
+  {
     name: 'a switch keeps the mirrored producer state',
     history: 'Both clusters allocate producer ids from 0, so a local record can look like a duplicate of a mirrored one',
     rule: 'M-6',
