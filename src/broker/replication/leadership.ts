@@ -187,6 +187,14 @@ export class Leadership {
     this.commitIsr(now, assignment.isr)
   }
 
+  /**
+   * Takes metadata that an AlterPartition response has overtaken. The response lacks the minimum ISR, whose default changes when the new
+   * ISR completes a reassignment.
+   */
+  onKnownAssignment(now: Millis, { partitionEpoch, minInsyncReplicas }: PartitionAssignment): void {
+    if (partitionEpoch === this.partitionEpoch && minInsyncReplicas !== this.minInsyncReplicas) this.configure(now, minInsyncReplicas)
+  }
+
   configure(now: Millis, minInsyncReplicas: number): void {
     this.minInsyncReplicas = minInsyncReplicas
     this.proposeExpansion(now)

@@ -450,6 +450,16 @@ test('a shrink whose response has overtaken a raise of min ISR commits nothing u
   assert.deepEqual([fixture.replica.isr, fixture.replica.highWatermark], [[1], 5])
 })
 
+test('metadata that a response has overtaken still raises the minimum ISR of a completed reassignment', () => {
+  const fixture = new Fixture({ isr: [1, 2], addingReplicas: [3], minInsyncReplicas: 1 })
+  const [expansion = assert.fail()] = only(fixture.fetch(1, 3, 10), 'proposeIsr')
+  fixture.step(2, { type: 'isrResponse', proposal: expansion.proposal, response: accepted([1, 2, 3]) })
+  fixture.step(3, { type: 'assigned', assignment: assignment({ partitionEpoch: 11, minInsyncReplicas: 2 }) }, append(11))
+  const [shrink = assert.fail()] = only(fixture.replica.wake(2 * lagMs), 'proposeIsr')
+  fixture.step(2 * lagMs, { type: 'isrResponse', proposal: shrink.proposal, response: accepted([1], 12) })
+  assert.deepEqual([fixture.replica.isr, fixture.replica.appendError(-1)], [[1], ErrorCode.NOT_ENOUGH_REPLICAS])
+})
+
 test('a follower that may still be opening its replicas stays in the ISR until that time ends, or a record has waited for the maximum lag', () => {
   assert.equal(new Fixture({ storedHighWatermark: 9 }, 5 * lagMs).replica.wakeAt(), lagMs)
   const fixture = new Fixture({ storedHighWatermark: 10 }, 5 * lagMs)

@@ -389,7 +389,10 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   private onAssigned(now: Millis, assignment: PartitionAssignment): void {
     const before = this.state
     if (before.kind !== 'none' && before.topicId !== assignment.topicId) this.onUnassigned()
-    else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) return
+    else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) {
+      if (before.kind === 'leader') before.leadership.onKnownAssignment(now, assignment)
+      return
+    }
     assert(assignment.leaderEpoch >= this.leaderEpoch, 'the leader epoch decreased')
     if (assignment.leader === this.options.brokerId) this.lead(now, assignment)
     else this.follow(assignment)
