@@ -108,6 +108,16 @@ test('a voter that has never started is awaited without a limit, and the refusal
   assert.match(result?.errorMessage ?? '', /brokers on 2 host\(s\) so far, and not all of its 3 controllers have joined/)
 })
 
+test('a broker that is no voter is awaited after the controllers and the first broker have joined', async () => {
+  const world = new ClusterWorld(4, 1, small, { quorum: 'kraft', controllers: 1, hasSeparateRoles: true })
+  for (const id of [1, 2]) world.start(id)
+  await world.clock.advance(10_000)
+  assert.deepEqual(await autoCreate(world, 2), all(0))
+  for (const id of [3, 4]) world.start(id)
+  await world.untilAllServe()
+  assert.deepEqual(await autoCreate(world, 2), all(3))
+})
+
 test('a broker that expects to be alone does not wait for others', async () => {
   const world = new ClusterWorld(1, 1, { ...small, 'offsets.topic.replication.factor': '1' }, { quorum: 'zookeeper' })
   await world.startAll()

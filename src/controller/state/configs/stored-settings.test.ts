@@ -100,6 +100,17 @@ test("a controller's file replaces the stored default, but not an operator's val
   assert.equal(stored(restarted()), '2')
 })
 
+test("a lower minimum from a controller's file ends the eligibility of a replica, because the leader now commits without it", () => {
+  const first = new TestController({ elr: true }).up(1, 2, 3)
+  first.createTopic('t', [[1, 2, 3]])
+  fence(first, 3)
+  fence(first, 2)
+  assert.deepEqual(first.partition('t').eligibleLeaderReplicas, [2])
+  const restarted = new TestController({ stored: first.log, ...file({ [MIN_ISR]: '1' }) })
+  restarted.pass(1)
+  assert.equal(formatPartition(restarted.partition('t')), '1/0 [1] (1,2,3)')
+})
+
 test("a controller's file removes the durability that the chart has stored, and no other value", () => {
   const mark = config('-1', 'odradek.created.durable', 'true')
   const [durable, custom] = [config('', FLUSH_INTERVAL, '1'), config('', FLUSH_INTERVAL, '7')]
