@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { Disk } from '../../base/ports.ts'
+import type { Timestamp } from '../../base/units.ts'
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { OpenFiles } from '../open-files.ts'
 import { newestHeader, scanJournal } from './format.ts'
@@ -23,6 +24,8 @@ interface MarkedSegment {
   sizeBytes: number
   /** The end of the last entry that was written. */
   writtenBytes: number
+  /** The file's modification time before the replay. Null once an entry has extended the file, because its records arrived later. */
+  modifiedAt: Timestamp | null
 }
 
 /** Writes the entries of one journal file back to their segments, and fsyncs those. It creates and removes no file, so it can be repeated. */
@@ -72,7 +75,9 @@ export class SegmentReplay {
     const exists = this.disk.exists(marker.segmentPath)
     const sizeBytes = exists ? this.disk.sizeOf(marker.segmentPath) : 0
     this.hasRemovedSegments ||= !exists
-    this.marked.getOrInsert(marker.id.number, []).push({ marker, limitBytes: exists ? marker.limitBytes : 0, sizeBytes, writtenBytes: 0 })
+    const modifiedAt = exists ? this.disk.timesOf(marker.segmentPath).modifiedAt : null
+    const limitBytes = exists ? marker.limitBytes : 0
+    this.marked.getOrInsert(marker.id.number, []).push({ marker, limitBytes, sizeBytes, writtenBytes: 0, modifiedAt })
   }
 
   private readonly onEntry = ({ number }: SegmentId, position: number, bytes: Buffer): void => {
@@ -97,6 +102,7 @@ export class SegmentReplay {
     this.files.use(segment.marker.segmentPath).write(position, [bytes])
     this.bytes += bytes.length
     this.missingBytes += Math.max(0, end - segment.sizeBytes)
+    if (end > segment.sizeBytes) segment.modifiedAt = null
     segment.sizeBytes = Math.max(segment.sizeBytes, end)
     segment.writtenBytes = end
     this.written.add(segment)
@@ -114,6 +120,9 @@ export class SegmentReplay {
   private async sync(root: string, logs: MarkedLogs): Promise<void> {
     const { disk, files } = this
     const segments = [...this.written]
+    // Retention counts from this time, so the replay must not restart it.
+    for (const { marker, modifiedAt } of segments)
+      if (modifiedAt !== null && !this.isAbandoned()) disk.setModifiedTime(marker.segmentPath, modifiedAt)
     await this.forEach(segments, ({ marker }) => files.pinned(marker.segmentPath, (file) => file.sync()))
     // A killed process may have removed bytes in the page cache only. A power loss would undo that, without the journaled ones among them.
     const truncated = this.markers.filter((it) => it.limitBytes < Infinity).map((it) => it.directory)

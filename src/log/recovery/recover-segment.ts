@@ -124,8 +124,10 @@ function rejectIfOldFormat(log: RecoveredLog, segment: Segment, { position, prob
 
 async function maybeRewriteUnflushed(log: RecoveredLog, segment: Segment, { unflushedAt, position }: ScannedBatches): Promise<void> {
   const { options } = log.stored
-  if (options.rewritesUnflushed === true && unflushedAt < position)
-    await options.shared.files.pinned(segment.logPath, (file) => rewriteBatches(file, unflushedAt, position))
+  if (options.rewritesUnflushed !== true || unflushedAt >= position) return
+  await options.shared.files.pinned(segment.logPath, (file) => rewriteBatches(file, unflushedAt, position))
+  segment.arrival.onFileChanged()
+  segment.saveArrival(log.stored.ports.disk)
 }
 
 /** Resolves with the position at which the scan continues after corrupt bytes, or with the outcome of a truncation. */

@@ -77,8 +77,8 @@ export class ArrivalTimes {
     this.isSaved = false
   }
 
-  /** A truncation has changed the file's time. */
-  onTruncation(): void {
+  /** A truncation or a rewrite has changed the file's time. */
+  onFileChanged(): void {
     this.isSaved = false
   }
 

@@ -403,7 +403,7 @@ export class Segment {
     for (const index of [this.index, this.timeIndex]) if (nullIfCorrupt(() => [index.truncateTo(offset)]) === null) index.file.reset()
     this.txnIndex.truncateTo(offset)
     if (position < this.size) this.file().truncate(position)
-    this.arrival.onTruncation()
+    this.arrival.onFileChanged()
     this.size = position
     this.maxEntry = null
     this.firstTimestamp = position === 0 ? null : this.firstTimestamp
@@ -453,6 +453,7 @@ export class Segment {
   /** Truncates the log file at the end of recovery, when the rebuilt indexes already end before `position`. Throws DiskError. */
   truncateLogFile(position: number): void {
     this.file().truncate(position)
+    this.arrival.onFileChanged()
     this.size = position
     this.unsynced = true
   }

@@ -58,6 +58,14 @@ test('records with old timestamps stay for the retention, and a restart does not
   await (await start(1)).assertExpiresOnTime()
 })
 
+test('recovery after a kill keeps the time of arrival', async () => {
+  const { world, assertExpiresOnTime } = await start(1)
+  world.kill(1)
+  await world.startAll()
+  await world.until(() => world.leaderOf('t', 0) === 1, marginMs)
+  await assertExpiresOnTime()
+})
+
 test('compaction keeps the time of arrival', async () => {
   const settings = { 'cleanup.policy': 'compact,delete', 'segment.ms': '10000', 'min.cleanable.dirty.ratio': '0' }
   const { world, write, assertExpiresOnTime } = await start(1, settings)

@@ -145,7 +145,7 @@ export const journalMutants = [
     name: 'bytes outside the journal are trusted after a failed fsync',
     history: "PostgreSQL's lost writes after fsync errors",
     rule: 'S-11',
-    edits: [edit('recovery/recover-segment', 'options.rewritesUnflushed === true', 'false')],
+    edits: [edit('recovery/recover-segment', 'options.rewritesUnflushed !== true', 'true')],
     detectors: [{ test: 'log/directory/failed-sync.test.ts' }],
   },
   {
