@@ -176,11 +176,11 @@ for (const keepsDeletedRecords of [false, true]) {
 }
 
 test('skipped topics and settings are reported until they are resolved, and no pattern selects diverging records', async () => {
-  const { east, west } = await mirrored({ 'flush.messages': '1' })
+  const { east, west } = await mirrored({ 'flush.messages': '5' })
   for (const name of ['__own', divergedTopicName('t', 1)]) await createTopic(east, name, 1)
   assert.deepEqual(await status(west), [0, 3, '__own topic-skipped', 't setting-skipped'])
   assert.equal(west.image().topics.byName(divergedTopicName('t', 1)), undefined)
-  await set(west, 'flush.messages', '1')
+  await set(west, 'flush.messages', '5')
   await west.run(updateLink(west.admin(), 'east', { excludedTopics: ['__own'] }))
   assert.deepEqual(await status(west), [0, 3])
 })

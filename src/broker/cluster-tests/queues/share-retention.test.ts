@@ -24,7 +24,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '../../../protocol/internal-topics.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
-import { ask, createTopic, produceRaw, textsOf } from '../../../sim/cluster-requests.ts'
+import { ask, batchOf, createTopic, produceRaw, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../../sim/disk-image.ts'
 
@@ -525,6 +525,15 @@ test('health warns at half of the retention, and counts the unfinished records t
   assert.equal((await queue.member('hand made', 1)).firstOffset, 5)
   assert.match(await queue.metrics(), /^odradek_share_records_lost_total\{group="hand made",topic="jobs",partition="0"\} 3$/m)
   assert.equal(world.lines.filter((it) => it.includes('before share group "hand made" finished them')).length, 1)
+})
+
+test('a topic without a share group gets no warning about unfinished records', async () => {
+  const queue = await Queue.start()
+  const { world } = queue
+  await createTopic(world, 'plain', 1, { 'retention.ms': String(4 * dayMs) })
+  await produceRaw(world, 1, { topic: 'plain', partition: 0 }, batchOf('a'))
+  world.node(1).clock.wallShiftMs += 3 * dayMs
+  assert.equal(await queue.warnings(), '')
 })
 
 test('health warns at half of retention.bytes', async () => {

@@ -4,6 +4,7 @@ import { type Millis, NO_EPOCH, NO_OFFSET, type Offset } from '../../../base/uni
 import { type OffsetRange, RecordState } from '../../../coordinators/share/partition/types.ts'
 import { coordinatorKeyOf, type ReadStateResult, type SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { offsetForTimestamp } from '../../../log/both-tiers.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isFetching, isWritable } from '../../../metadata/mirrors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -73,7 +74,8 @@ export class ShareProgress {
 
   /** The group of a queue has its topic's name. Until its first member joins, it exists only as settings. */
   queueGroupsOf({ topic }: HostedPartition): string[] {
-    return this.deps.shares.settingsOf(topic).offsetReset.kind === 'earliest' ? [topic] : []
+    const hasSettings = this.deps.view.image.configs.of(ResourceType.GROUP, topic).has('share.auto.offset.reset')
+    return hasSettings && this.deps.shares.settingsOf(topic).offsetReset.kind === 'earliest' ? [topic] : []
   }
 
   onPartitionChanged(hosted: HostedPartition): void {

@@ -71,8 +71,9 @@ test('a pod that was away during a change of retention returns with its old vari
   await createTopic(world, 'orders', 2)
   await world.stop(2)
   await run(retaining(720), [pod()])
-  const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) - 10 * 86_400_000 }, [{ value: Buffer.from('old') }])
+  const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) }, [{ value: Buffer.from('old') }])
   await produceRaw(world, 1, { topic: 'orders', partition: 0 }, batch)
+  for (const id of [1, 2]) world.node(id).clock.wallShiftMs += 10 * 86_400_000
   world.start(2)
   await world.clock.advance(35_000)
   assert.deepEqual(
