@@ -42,6 +42,7 @@ const unremarkable: LastBatchFacts = {
   followedBy: 'invalid-bytes',
   beganUnknownEpoch: false,
   followsOnlyGap: false,
+  gap: 0,
   isContiguous: true,
   keepsCorruption: true,
 }
@@ -51,6 +52,13 @@ test('a batch after the only gap is misplaced, unless the next segment confirms 
   assert.equal(classifyLastBatch(afterGap), 'misplaced')
   assert.equal(classifyLastBatch({ ...afterGap, followedBy: 'next-segment' }), 'in-place')
   assert.equal(classifyLastBatch({ ...afterGap, isContiguous: false }), 'in-place')
+})
+
+test('a batch whose offset has a flipped high bit is misplaced in a compacted log too', () => {
+  const compacted = { ...unremarkable, isContiguous: false }
+  const verdicts = [2 ** 15, 2 ** 16, 2 ** 16 + 1, 2 ** 26].map((gap) => classifyLastBatch({ ...compacted, gap }))
+  assert.deepEqual(verdicts, ['in-place', 'misplaced', 'in-place', 'misplaced'])
+  assert.equal(classifyLastBatch({ ...compacted, gap: 2 ** 26, followedBy: 'next-segment' }), 'in-place')
 })
 
 test('an epoch that the checkpoint lacks is raised only if a lower one follows, in a log that keeps corruption', () => {

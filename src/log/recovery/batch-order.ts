@@ -4,7 +4,8 @@
  *
  * Promise: the accepted batches have ascending offsets within their segment's range, and epochs that never fall. If one batch has a raised
  * offset or epoch, that batch is rejected, and not the intact ones that seem out of order after it. Beyond that, a later batch is rejected
- * or none: a raised offset passes in a log with other gaps, and a raised epoch passes unless a lower one follows in the same segment.
+ * or none: an offset that is raised by less than 65,536 passes in a log that may have gaps, and a raised epoch passes unless a
+ * lower one follows in the same segment.
  */
 import type { Epoch, Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -59,6 +60,8 @@ export interface LastBatchFacts {
   readonly beganUnknownEpoch: boolean
   /** An offset gap precedes the batch, and it is the only gap that the scan of this log has found. */
   readonly followsOnlyGap: boolean
+  /** The number of offsets that are missing before the batch. */
+  readonly gap: number
   /** The log is not known to be compacted. */
   readonly isContiguous: boolean
   /** The log opens around corrupt bytes. The alternative is a refusal, for which any rejected batch suffices. */
@@ -85,9 +88,15 @@ function hasRaisedEpoch({ followedBy, beganUnknownEpoch, keepsCorruption }: Last
   return followedBy === 'lower-epoch' && beganUnknownEpoch
 }
 
-function isMisplaced({ followedBy, followsOnlyGap, isContiguous }: LastBatchFacts): boolean {
+function isMisplaced({ followedBy, followsOnlyGap, gap, isContiguous }: LastBatchFacts): boolean {
   // The batch ends below the next segment, which confirms its offsets.
   if (followedBy === 'next-segment') return false
+  if (isOneHighBit(gap)) return true
   // A follower can copy a compacted log without knowing that it is one, but then it usually has several gaps.
   return isContiguous && followsOnlyGap
+}
+
+/** A flipped bit leaves a gap that is a power of two. Compaction often leaves a small one, but hardly one of this size. */
+function isOneHighBit(gap: number): boolean {
+  return gap >= 2 ** 16 && gap === 2 ** Math.round(Math.log2(gap))
 }

@@ -73,7 +73,7 @@ export async function recoverSegment(
 async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<ScannedBatches> {
   const { options, checkpointedEpochs, isContiguous } = log.stored
   const { segment } = pass
-  const last = { position: from, followsGap: false, beganUnknownEpoch: false, precedesLowerEpoch: false }
+  const last = { position: from, gap: 0, beganUnknownEpoch: false, precedesLowerEpoch: false }
   let unflushedAt = Infinity
   const visit: ScanVisit = (header, position, batch) => {
     if (log.logEndOffset === pass.nextBaseOffset) return 'stop'
@@ -85,7 +85,7 @@ async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<Sc
     }
     if (position === 0) log.keepEpochs(pass.previousEnd, log.logEndOffset, header.leaderEpoch)
     last.position = position
-    last.followsGap = header.baseOffset > log.logEndOffset
+    last.gap = header.baseOffset - log.logEndOffset
     const beginsEpoch = log.accept(segment, header, position, batch)
     last.beganUnknownEpoch = beginsEpoch && checkpointedEpochs.every((it) => it.epoch !== header.leaderEpoch)
     const isDurable = header.lastOffset < options.recoveryPoint || position < pass.replayedBytes
@@ -98,7 +98,8 @@ async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<Sc
   const lastBatch = classifyLastBatch({
     followedBy: last.precedesLowerEpoch ? 'lower-epoch' : whatIsAt(pass, end.position),
     beganUnknownEpoch: last.beganUnknownEpoch,
-    followsOnlyGap: last.followsGap && log.gaps === 1,
+    followsOnlyGap: last.gap > 0 && log.gaps === 1,
+    gap: last.gap,
     isContiguous,
     keepsCorruption: options.onCorruption === 'keep',
   })
