@@ -50,9 +50,9 @@ export class Deleter {
     return this.deletions.some((it) => it.topic === topic && (offset ?? Infinity) < it.offset && sentAt <= it.endedAt)
   }
 
-  /** The cluster can no longer learn the log start offsets from this node. */
+  /** This node has lost its log start offsets. Only the election of a durable topic restores them from the other replicas. */
   removeHolder(node: NodeId): void {
-    for (const deletion of this.deletions) deletion.holders = deletion.holders.filter((id) => id !== node)
+    for (const deletion of this.deletions) deletion.holders = deletion.holders.filter((id) => this.durability.isInEffect && id !== node)
   }
 
   /** Call with a log start offset that the leader has returned. @throws Violation */
