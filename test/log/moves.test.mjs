@@ -41,7 +41,7 @@ async function moveAll(cluster, which) {
 
 for (const [name, configs] of /** @type {const} */ ([
   ['by default', {}],
-  ['with flush.messages=1', { 'flush.messages': '1' }],
+  ['without fsyncs', { 'flush.messages': '9223372036854775807' }],
 ]))
   test(`producers see no errors while all replicas move back and forth, ${name}`, async () => {
     const { cluster, producers } = await busyCluster(configs)

@@ -1,16 +1,16 @@
 // Cuts the power of nodes under load. The brokers run on loop-mounted ext4 images (disks.mjs), under verifying producers
 // (verifying-producers.mjs).
-//   node test/log/power-cut.mjs [--rounds 3] [--all 3] [--mode durable|default|both] [--seconds 2]
+//   node test/log/power-cut.mjs [--rounds 3] [--all 3] [--mode durable|unflushed|both] [--seconds 2]
 // --rounds is the number of rounds that hit one node; --all is the number that hit all three at once.
 //
-// In durable mode (flush.messages=1), no acknowledged record may ever be lost. In default mode, that holds as long as one in-sync replica
+// In durable mode (flush.messages=1), no acknowledged record may ever be lost. Without fsyncs, that holds as long as one in-sync replica
 // keeps its page cache. If all nodes lose power, nothing is guaranteed and the script only reports the loss.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../scripts/lib/options.mjs'
-import { startCluster } from '../rig/cluster.mjs'
+import { startCluster, withoutFsync } from '../rig/cluster.mjs'
 import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { VerifyingProducers } from './verifying-producers.mjs'
 import { clusterClient } from './cluster-client.mjs'
@@ -22,8 +22,8 @@ const topic = 'cut'
 
 const modes = {
   // The default journal does not fit the disks. This one also wraps within seconds.
-  durable: { 'log.flush.interval.messages': 1, 'odradek.log.journal.bytes': 2 * 1024 * 1024 },
-  default: {},
+  durable: { 'odradek.log.journal.bytes': 2 * 1024 * 1024 },
+  unflushed: withoutFsync,
 }
 
 /** A cluster whose disks can lose power. */
@@ -163,7 +163,7 @@ async function main() {
     return 69
   }
   let lost = 0
-  for (const mode of values.mode === 'both' ? ['durable', 'default'] : [values.mode]) {
+  for (const mode of values.mode === 'both' ? ['durable', 'unflushed'] : [values.mode]) {
     const found = await rounds(mode, Number(values.rounds), Number(values.all), Number(values.seconds), (text) =>
       process.stdout.write(text),
     )

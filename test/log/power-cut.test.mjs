@@ -19,7 +19,7 @@ function assertNoLoss(found) {
   assert.ok(acknowledged > 50, `${acknowledged} acknowledged`)
 }
 
-test('with flush.messages=1, no acknowledged record is lost when one node or all nodes lose power', { skip }, async (t) => {
+test('by default, no acknowledged record is lost when one node or all nodes lose power', { skip }, async (t) => {
   const rig = await PowerRig.start('durable')
   t.after(() => rig.stop())
   assertNoLoss(await rig.round(seconds, (id) => id === 1))
@@ -33,8 +33,8 @@ test('with flush.messages=1, no acknowledged record is lost when one node or all
   }
 })
 
-test('with default flush settings, no acknowledged record is lost when one node loses power', { skip }, async (t) => {
-  const rig = await PowerRig.start('default')
+test('without fsyncs, no acknowledged record is lost when one node loses power', { skip }, async (t) => {
+  const rig = await PowerRig.start('unflushed')
   t.after(() => rig.stop())
   assertNoLoss(await rig.round(seconds, (id) => id === 1))
 })

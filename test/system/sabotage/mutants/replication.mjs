@@ -287,7 +287,11 @@ export const replicationMutants = [
     history: 'Stale metadata overwrites the controller’s later decision',
     rule: 'REP-2',
     edits: [
-      { file: replica, find: "else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) return", replace: '' },
+      {
+        file: replica,
+        find: "else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) {",
+        replace: 'else if (false) {',
+      },
     ],
     detectors: [replication(500), replication(500, doubleFailovers)],
   },
