@@ -15,7 +15,7 @@ async function start() {
     onLine: (it) => {
       if (it.event === 'queue-mover-failed') failures.push(it.message)
     },
-    properties: { 'offsets.retention.check.interval.ms': '1000' },
+    properties: { 'offsets.retention.check.interval.ms': '1000', 'offsets.retention.minutes': '10080' },
   })
   await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000, jobDelays: true }))
   const { client } = await open({ place: 'app' })

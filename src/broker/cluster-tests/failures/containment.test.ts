@@ -17,6 +17,7 @@ import { ClusterWorld, type LogLine, type ClusterWorldOptions } from '../../../s
 import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import { LocalLog } from '../../../log/local-log.ts'
 import { ReplicaCopy } from '../../replicas/moves/replica-copy.ts'
+import { withoutFsync } from '../../../sim/without-fsync.ts'
 
 const properties = {
   'log.dirs': '/data/%id/a,/data/%id/b',
@@ -38,7 +39,12 @@ function bug(): never {
 
 async function setUp(deps: ClusterWorldOptions = { allowsContainedErrors: true }) {
   const lines: LogLine[] = []
-  const world = new ClusterWorld(1, 1, properties, { quorum: 'kraft', onLine: (line) => void lines.push(line), ...deps })
+  const world = new ClusterWorld(
+    1,
+    1,
+    { ...withoutFsync, ...properties },
+    { quorum: 'kraft', onLine: (line) => void lines.push(line), ...deps },
+  )
   await world.startAll()
   const ids = { bad: await createTopic(world, 'bad', 1), good: await createTopic(world, 'good', 1) }
   const instance = world.node(1).incarnation ?? assert.fail('the node is down')

@@ -115,7 +115,8 @@ test('accepted metadata that is older than the logs reuses no leader epoch and n
   assertRecords(world, [...written, 'new'])
   const epochs = [...batchHeaders(world.bytesOf(1, 't', 0))].map(({ header }) => header.leaderEpoch)
   assert.deepEqual(epochs, [1, 2, 3, 4, 5, 6, 7])
-  assert.ok(usedId >= 0 && (await newProducerId()) > usedId)
+  // The restored metadata had allocated no id, so it starts at another random place.
+  assert.ok(usedId >= 0 && Math.abs((await newProducerId()) - usedId) > 1_000_000)
   assert.doesNotMatch(world.lines.join('\n'), /partitions-created/)
 })
 
