@@ -15,6 +15,7 @@ import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { openTransactions } from '../../mirroring/sync/source-transactions.ts'
 import { contentOf } from '../../transactions/fixture.test.ts'
+import { withoutFsync } from '../../../sim/without-fsync.ts'
 
 /** Sends single requests to its current site, and returns the names of their errors. */
 class RawProducer {
@@ -384,7 +385,7 @@ test('the result that a cancelled promotion copied does not commit a later trans
 
 test("after a loss, a mirror does not take its source's open transaction for a forgotten one", async () => {
   const events: string[] = []
-  const { east, west, link } = await twoSites({ west: { onLine: (it) => void events.push(it.event) } })
+  const { east, west, link } = await twoSites({ west: { properties: withoutFsync, onLine: (it) => void events.push(it.event) } })
   await start(west, 'local')
   west.kill(1, true)
   await west.startAll()
