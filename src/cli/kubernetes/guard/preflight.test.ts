@@ -73,8 +73,9 @@ test('a pod that was away during a change of retention returns with its old vari
   await run(retaining(720), [pod()])
   const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) }, [{ value: Buffer.from('old') }])
   await produceRaw(world, 1, { topic: 'orders', partition: 0 }, batch)
-  for (const id of [1, 2]) world.node(id).clock.wallShiftMs += 10 * 86_400_000
   world.start(2)
+  await world.clock.advance(5_000)
+  for (const id of [1, 2]) world.node(id).clock.wallShiftMs += 10 * 86_400_000
   await world.clock.advance(35_000)
   assert.deepEqual(
     [1, 2].map((id) => world.recordsOf(id, 'orders', 0).length),
