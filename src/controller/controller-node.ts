@@ -1,4 +1,5 @@
 import { bulkRecordsMin } from '../base/bulk-changes.ts'
+import { listedControllerCount } from '../config/controller-count.ts'
 import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
@@ -135,7 +136,7 @@ export class ControllerNode {
       adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
       stallExclusionMaxMs: config.brokerStallExclusionMaxMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
-      voterCount: Math.max(config.controllerQuorumVoters.length, config.controllerQuorumBootstrapServers.length),
+      voterCount: listedControllerCount(config),
       staticVoters: config.controllerQuorumVoters.map((it) => it.id),
       defaultPartitions: config.numPartitions,
       hasAuthorizer: hasAuthorizer(config),

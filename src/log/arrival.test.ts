@@ -46,7 +46,7 @@ test('a later timestamp counts instead of the arrival', async () => {
   assertExpiresAfter(log, clock.now + 1_000 + retentionMs)
 })
 
-test('timestamps that stand still do not keep a segment open, even across restarts', async () => {
+test('timestamps that do not advance do not keep a segment open, even across restarts', async () => {
   const { world, clock, log: first } = await start({ segmentMs: 2.5 * hourMs })
   let log = first
   for (let hour = 0; hour < 7; hour++) {

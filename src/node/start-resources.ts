@@ -1,5 +1,6 @@
 // The image's ODRADEK_RESOURCES. A restarted node may hold an old file, so a node only creates missing resources, and reports the rest.
 import { abbreviated } from '../admin/abbreviated.ts'
+import { listedControllerCount } from '../config/controller-count.ts'
 import { applyResources, planResources } from '../admin/resources/apply.ts'
 import { changeText, fitToBrokers, onlyMissing } from '../admin/resources/at-start.ts'
 import { loadResources } from '../admin/resources/file/load.ts'
@@ -59,7 +60,7 @@ async function create({ log }: Ports, client: AdminClient, path: string, isSingl
 
 /** The settings decide, because the first broker of a new cluster is alone too. */
 function isSingleBroker({ config, metadata }: BrokerNode): boolean {
-  const controllers = Math.max(config.controllerQuorumVoters.length, config.controllerQuorumBootstrapServers.length)
+  const controllers = listedControllerCount(config)
   const brokers = Math.max(config.serverBrokers.count, [...metadata.image.brokers.all()].length)
   // No other host can reach such a controller.
   const isClosed = config.processRoles.includes('controller') && config.controllerQuorumVoters.some((it) => isLoopbackHost(it.host))

@@ -1,5 +1,6 @@
 // Restored records keep their timestamps. Brokers of this release count retention from the restore, but others would delete them at once.
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasKafkaDefaults } from '../kafka-defaults.ts'
 import { check, hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { abbreviated } from '../abbreviated.ts'
@@ -25,7 +26,7 @@ async function countsFromTimestamps(client: AdminClient, brokerId: number): Prom
   try {
     const { errorCode, release } = await client.toBroker(brokerId, apis.describeRelease, { includeControllers: false })
     check(errorCode, `read the release of broker ${brokerId}`)
-    return /^0\.[0-8](?!\d)/.test(release)
+    return hasKafkaDefaults(release)
   } catch (error) {
     if (hasCode(error, 'UNSUPPORTED_VERSION')) return true
     throw error

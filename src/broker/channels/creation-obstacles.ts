@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
+import { listedControllerCount } from '../../config/controller-count.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { joinWaitMs } from '../../controller/state/cluster/node-joins.ts'
@@ -118,9 +119,8 @@ export class CreationObstacles {
 
   /** Whether this is the only broker, and its configuration names no other node that could be starting. */
   private isOnlyNode(): boolean {
-    const { processRoles, controllerQuorumVoters, controllerQuorumBootstrapServers } = this.deps.config
-    const controllers = Math.max(controllerQuorumVoters.length, controllerQuorumBootstrapServers.length)
-    return this.hosts === 1 && controllers === 1 && processRoles.includes('controller')
+    const { config } = this.deps
+    return this.hosts === 1 && listedControllerCount(config) === 1 && config.processRoles.includes('controller')
   }
 }
 

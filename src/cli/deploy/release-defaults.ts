@@ -4,6 +4,7 @@
 // does not go to 0.8.0 without them. 0.8.0 stores that choice as a missing setting, so it cannot be told from a cluster that is older than
 // the choice. Beyond the promise: a cluster that this command does not upgrade becomes durable, and a rollback restores the earlier settings.
 import { safeMinIsr, safeReplicationFactor } from '../../config/default-min-isr.ts'
+import { hasKafkaDefaults } from '../../admin/kafka-defaults.ts'
 import { FLUSH_INTERVAL } from '../../config/durability-choice.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { ClusterDescription } from './description.ts'
@@ -13,10 +14,6 @@ import type { Intent } from './intent.ts'
 
 export function versionOf(release: Release | null): string | null {
   return release?.name.replace(/^odradek-/, '') ?? null
-}
-
-export function hasKafkaDefaults(version: string | null): boolean {
-  return /^0\.[0-8](?!\d)/.test(version ?? '')
 }
 
 /** The lines that give 0.8.0 the defaults of later releases. */

@@ -295,7 +295,7 @@ export class Segment {
     if (this.size > config.segmentBytes - appendBytes) return true
     if (this.index.file.entries >= Math.floor(config.segmentIndexBytes / offsetIndexEntryBytes)) return true
     if (this.timeIndex.file.entries >= Math.floor(config.segmentIndexBytes / timeIndexEntryBytes) - 1) return true
-    // Timestamps that stand still must not keep the segment open, because then it never expires.
+    // Timestamps that do not advance must not keep the segment open, because then it never expires.
     if (now - Math.max(this.readFirstTimestamp(), this.arrival.first) > config.segmentMs) return true
     return this.ageAt(appendTimestamp, now) > maxSegmentMs(config) - this.jitterMs(config)
   }

@@ -1,11 +1,12 @@
 // Gathers the facts of a run for `release-defaults.ts`.
 import { FLUSH_INTERVAL } from '../../../config/durability-choice.ts'
+import { hasKafkaDefaults } from '../../../admin/kafka-defaults.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import type { ClusterDescription } from '../description.ts'
 import type { HostSettings, WrittenValues } from '../dynamic-settings.ts'
 import type { Session } from '../hosts/host.ts'
 import { type Intent, requestedValues } from '../intent.ts'
-import { hasKafkaDefaults, missingSettings, versionOf, withFlushDefault } from '../release-defaults.ts'
+import { missingSettings, versionOf, withFlushDefault } from '../release-defaults.ts'
 import type { ApplyFlags } from './flags.ts'
 
 /** The version of an intent's release. A directory pins none if npm has installed the hosts. */
