@@ -96,6 +96,33 @@ void test('that also holds over TLS to IPv4 addresses, with a socket factory tha
   assertNoLoss(await loadDuring(cluster, 'tls', () => cluster.broker(2).kill(), { socketFactory }))
 })
 
+void test('a producer leaves a frozen gateway when it refreshes its metadata', async (t) => {
+  const { cluster, connectProducer, copiesOf } = await setUp(t)
+  const retry = { retries: 100, maxRetryTime: 300 }
+  const ports = new Set()
+  const socketFactory = ({ host, port, onConnect }) => (ports.add(port), net.connect({ host, port }, onConnect))
+  const send = await connectProducer({ metadataMaxAge: 2000, retry }, { requestTimeout: 1000, socketFactory })
+  await until('broker 1 has passed the producer on', () => send(toBoth('before')).then(() => ports.size > 1), { timeoutMs: 60_000 })
+  await cluster.broker(2).pause()
+  await send(toBoth('during'))
+  await cluster.broker(2).resume()
+  assert.ok(!(await copiesOf(toBoth('during'))).includes(0))
+})
+
+void test('an idempotent safeProducer rejects no call while all its connections break again and again', async (t) => {
+  const { cluster, kafka, connected, copiesOf } = await setUp(t)
+  const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: 100 }
+  const client = kafka({ brokers: cluster.bootstrapServers, retry })
+  const producer = await connected(safeProducer(client, { idempotent: true }))
+  const rounds = Array.from({ length: 10 }, (_, round) => ['a', 'b', 'c'].map((call) => toBoth(`${round} ${call}`)))
+  for (const calls of rounds) {
+    await cluster.dropNextResponse('Produce', { times: 3 })
+    await Promise.all(calls.map((messages) => producer.send({ topic, messages })))
+    await cluster.heal()
+  }
+  assert.deepEqual(new Set(await copiesOf(rounds.flat(2))), new Set([1]))
+})
+
 void test('the first call after a leader change stores each record once, and reports its offsets', async (t) => {
   const { connectProducer, reassign, copiesOf, errors } = await setUp(t)
   const [keyed, keyless] = [await connectProducer(), await connectProducer()]
@@ -203,6 +230,20 @@ void test("consumers and the admin client use the real leaders, although they sh
   const { topics } = await world.admin.fetchTopicMetadata({ topics: [topic] })
   assert.deepEqual(Object.fromEntries(topics[0].partitions.map((it) => [it.partitionId, it.leader])), { 0: 2, 1: 1 })
   assert.deepEqual((await world.admin.describeCluster()).brokers.map((it) => it.nodeId).toSorted(), [1, 2, 3])
+})
+
+void test('default consumers start without a crash', async (t) => {
+  const world = await setUp(t)
+  await world.cluster.produce(topic, toBoth('first'))
+  const start = async (groupId) => {
+    const seen = await consume(world, groupId, {}, { clientId: groupId })
+    await until('it has read the records', () => seen.values.length === 2)
+    return seen.leaders
+  }
+  await start('first')
+  world.errors.length = 0
+  for (const leaders of await Promise.all(Array.from({ length: 20 }, (_, at) => start(`g${at}`)))) assert.deepEqual(leaders, [[2, 1]])
+  assert.deepEqual(world.errors, [])
 })
 
 void test('a consumer without retries starts', async (t) => {

@@ -32,7 +32,7 @@ export class ConsumerConnections {
       return other?.role === 'fetcher' && other.clientId === connection.clientId && topics.includes(other.fetchedTopic ?? '')
     })
     // A producer asks as soon as it has connected. The addresses may differ, as behind a pool of proxies.
-    if (connection.view === 'none' && fetchers.some((it) => it.id > socket.id)) return true
+    if (connection.view !== 'real' && fetchers.some((it) => it.id > socket.id)) return true
     // A proxy may have closed the main connection, so that this one replaces it.
     if (!fetchers.some((it) => it.canonicalHost === connection.host)) return false
     const ofHost = others.filter((it) => it.canonicalHost === connection.host)

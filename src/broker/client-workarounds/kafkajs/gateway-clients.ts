@@ -8,27 +8,28 @@ import { crc32c } from '../../../protocol/records/crc32c.ts'
 import type { ConsumerConnections } from './consumer-connections.ts'
 import { type KafkajsConnection, type KafkajsConnections, keyOfClient } from './kafkajs-connections.ts'
 
-/** A gateway that a connection of unknown role has received, and to which its client has not written. */
-interface UnusedGateway {
-  readonly socketId: number
-  /** The checksum of the request's topics. */
+/** A request that received a gateway. */
+interface Asked {
+  /** The checksum of its topics. */
   readonly topics: number
-  abandonedAt: Millis
+  readonly at: Millis
+  /** When its connection first received one. */
+  readonly firstAt: Millis
 }
 
 const rememberedClientsMax = 10_000
 /** A consumer restarts after its first retry time, 300 ms by default. */
 const restartMsMax: Millis = 3_000
-/** Below kafkajs's first retry time, which is at least 240 ms by default. */
-const disconnectAfterMs: Millis = 150
+/** A producer writes as soon as it has its metadata, or after the delay of a retry. */
+const firstWriteMsMax: Millis = 10_000
 
 export class GatewayClients {
   private readonly clock: Clock
   private readonly connections: KafkajsConnections
   private readonly consumers: ConsumerConnections
-  private readonly unusedGateways = new BoundedCache<string, UnusedGateway>(rememberedClientsMax)
-  /** The checksum of the topics for which each connection of unknown role last got a gateway. */
-  private readonly topicsAsked = new WeakMap<KafkajsConnection, number>()
+  private readonly lastAsked = new WeakMap<KafkajsConnection, Asked>()
+  /** When a consumer closed a connection that had received a gateway. By client and topics. */
+  private readonly consumersLeftAt = new BoundedCache<string, Millis>(rememberedClientsMax)
   /** By client and topic. */
   private readonly producersWithoutGateway = new BoundedCache<string, true>(rememberedClientsMax)
 
@@ -38,32 +39,28 @@ export class GatewayClients {
     this.consumers = consumers
   }
 
-  mayBePlainProducer(request: RequestOf<'metadata'>, connection: KafkajsConnection, socket: ConnectionContext): boolean {
+  /** Changes an unknown role if the request is not a plain producer's. */
+  classify(request: RequestOf<'metadata'>, connection: KafkajsConnection, socket: ConnectionContext): void {
     const topics = topicsOf(request)
     connection.forbidsTopicCreation = !request.allowAutoTopicCreation
-    if (connection.role !== 'unknown') return connection.role === 'plain'
+    if (connection.role !== 'unknown') return
     // The admin client forbids the creation of topics. Idempotent producers and subscriptions by pattern begin by asking for all topics.
     if (!request.allowAutoTopicCreation || topics.length === 0 || this.isKnownAsOtherClient(connection, socket, topics))
       connection.role = 'other'
-    return connection.role === 'unknown'
   }
 
-  onGatewayNamed(request: RequestOf<'metadata'>, connection: KafkajsConnection, socket: ConnectionContext): void {
-    if (connection.role !== 'unknown') return
-    const topics = checksumOf(topicsOf(request))
-    if (this.topicsAsked.get(connection) === topics) return this.disconnectUnlessUsed(connection, socket)
-    this.topicsAsked.set(connection, topics)
-    this.unusedGateways.set(keyOfClient(connection), { socketId: socket.id, topics, abandonedAt: -Infinity })
-    if (connection.view === 'gateway') return
-    socket.onClose(() => {
-      const latest = this.unusedGateways.get(keyOfClient(connection))
-      if (latest?.socketId === socket.id && socket.wasLost) latest.abandonedAt = this.clock.mono()
-    })
+  /** Call it when the connection receives a gateway. Returns the time since it last received one for the same topics, or Infinity. */
+  onGatewayRequest(request: RequestOf<'metadata'>, connection: KafkajsConnection, socket: ConnectionContext): Millis {
+    const previous = this.lastAsked.get(connection)
+    const at = this.clock.mono()
+    const asked = { topics: checksumOf(topicsOf(request)), at, firstAt: previous?.firstAt ?? at }
+    this.lastAsked.set(connection, asked)
+    if (previous === undefined) socket.onClose(() => this.onClosed(connection, socket))
+    return previous?.topics === asked.topics ? at - previous.at : Infinity
   }
 
   onFirstProduce(connection: KafkajsConnection, topics: readonly string[]): void {
     const client = keyOfClient(connection)
-    this.unusedGateways.delete(client)
     for (const topic of topics) {
       if (connection.role === 'plain') this.producersWithoutGateway.delete(`${client} ${topic}`)
       else this.producersWithoutGateway.set(`${client} ${topic}`, true)
@@ -74,7 +71,8 @@ export class GatewayClients {
     // A client that has just started is unrelated to any earlier connection.
     if (connection.isBootstrap) return connection.view === 'real' && this.consumers.isMainConnection(socket, connection, topics)
     if (this.connections.wasOtherLibrary(connection)) return true
-    if (connection.view === 'gateway') return false
+    if (connection.view === 'gateway')
+      return this.hasLeftGatewayUnused(connection) && this.consumers.isMainConnection(socket, connection, topics)
     return (
       topics.some((topic) => this.producersWithoutGateway.get(`${keyOfClient(connection)} ${topic}`)) ||
       this.isRestartedConsumer(connection, topics) ||
@@ -84,19 +82,17 @@ export class GatewayClients {
 
   /** With `retries: 0`, a consumer that misses its coordinator's id restarts, and would get a gateway each time. */
   private isRestartedConsumer(connection: KafkajsConnection, topics: readonly string[]): boolean {
-    const unused = this.unusedGateways.get(keyOfClient(connection))
-    return unused?.topics === checksumOf(topics) && this.clock.mono() - unused.abandonedAt < restartMsMax
+    const leftAt = this.consumersLeftAt.get(`${keyOfClient(connection)} ${checksumOf(topics)}`) ?? -Infinity
+    return this.clock.mono() - leftAt < restartMsMax
   }
 
-  /**
-   * A consumer may have revealed itself only to another broker, and asks a random connected one. Without this connection, its next attempt
-   * gets the real leaders. A producer that is waiting to retry reconnects.
-   */
-  private disconnectUnlessUsed(connection: KafkajsConnection, socket: ConnectionContext): void {
-    const timer = this.clock.after(disconnectAfterMs, () => {
-      if (connection.role === 'unknown') socket.disconnect()
-    })
-    socket.onClose(() => timer.cancel())
+  private onClosed(connection: KafkajsConnection, socket: ConnectionContext): void {
+    if (connection.role !== 'other' || !socket.wasLost) return
+    this.consumersLeftAt.set(`${keyOfClient(connection)} ${this.lastAsked.get(connection)?.topics}`, this.clock.mono())
+  }
+
+  private hasLeftGatewayUnused(connection: KafkajsConnection): boolean {
+    return this.clock.mono() - (this.lastAsked.get(connection)?.firstAt ?? Infinity) > firstWriteMsMax
   }
 }
 

@@ -2,14 +2,22 @@ import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../../base/metrics/writer.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { hasClusterAction } from '../../../network/server/authorization/access.ts'
-import { type Handler, mapResponse, type ResponseDraftOf, wrapEach } from '../../../network/server/handlers.ts'
+import {
+  type ConnectionContext,
+  type Handler,
+  mapResponse,
+  type RequestOf,
+  type ResponseDraftOf,
+  wrapEach,
+} from '../../../network/server/handlers.ts'
 import { kafkajsProducersField } from '../../../protocol/health-fields.ts'
 import { isKafkajsGatewayClientId } from '../../../protocol/senders.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { ConsumerConnections } from './consumer-connections.ts'
+import { chooseGateway } from './gateway-choice.ts'
 import { GatewayClients } from './gateway-clients.ts'
-import { gatewayView, hasErrors, leadersOf } from './gateway-view.ts'
-import { KafkajsConnections } from './kafkajs-connections.ts'
+import { aliasOf, gatewayView, hasErrors, leadersOf } from './gateway-view.ts'
+import { type KafkajsConnection, KafkajsConnections, mayBePlainProducer } from './kafkajs-connections.ts'
 import { hasProducerId, ProduceForwarder, refuseProduce } from './produce-forwarder.ts'
 
 const reportedProducersMax = 100
@@ -19,8 +27,12 @@ const reportedClientIdLengthMax = 200
  * For kafkajs 2.2.4, whose `send()` can resolve with records missing (decision 0114). A retry partitions and routes all records again, but
  * skips each broker that has acknowledged a part of the call.
  *
- * A producer without idempotence therefore never learns of two leaders. The broker that responds to its Metadata request names itself, and
+ * A producer without idempotence therefore never learns of two leaders. Its Metadata responses name one broker, which
  * forwards the batches. An attempt is then one request, which kafkajs either completes or repeats as a whole.
+ *
+ * A consumer's first Metadata request equals a producer's. kafkajs looks a coordinator's id up in its metadata, and asks again if the id is
+ * missing. So a client that has not written gets an alias for every broker but this one, and for this one as a coordinator. This broker
+ * keeps its id in Metadata, because kafkajs mishandles the requests to its bootstrap broker while that is renumbered.
  */
 export class KafkajsGateway implements ClientWorkaround {
   private readonly context: WorkaroundContext
@@ -28,6 +40,7 @@ export class KafkajsGateway implements ClientWorkaround {
   private readonly consumers: ConsumerConnections
   private readonly clients: GatewayClients
   private readonly forwarder: ProduceForwarder
+  private choices = 0
 
   constructor(context: WorkaroundContext) {
     this.context = context
@@ -54,6 +67,7 @@ export class KafkajsGateway implements ClientWorkaround {
       ...observed,
       metadata: this.metadata(handlers.metadata),
       produce: this.produce(handlers.produce),
+      findCoordinator: this.findCoordinator(handlers.findCoordinator),
       fetch: (request, context) => {
         const connection = this.connections.observe('fetch', context)
         if (connection !== null) connection.fetchedTopic = request.topics[0]?.topic ?? null
@@ -73,27 +87,50 @@ export class KafkajsGateway implements ClientWorkaround {
     return (request, context) => {
       const connection = this.connections.observe('metadata', context)
       if (connection === null) return next(request, context)
-      const mayBeProducer = this.clients.mayBePlainProducer(request, connection, context.connection)
+      this.clients.classify(request, connection, context.connection)
       return mapResponse(next(request, context), (response: ResponseDraftOf<'metadata'>) => {
         if (hasErrors(response)) return response
-        const leaders = leadersOf(response)
         // A producer keeps its gateway, because a change of route can reorder its concurrent calls.
-        if (!mayBeProducer || !this.forwarder.isAvailable || (leaders.size <= 1 && connection.view !== 'gateway')) {
-          connection.view = 'real'
-          return response
-        }
-        this.clients.onGatewayNamed(request, connection, context.connection)
-        connection.view = 'gateway'
-        return gatewayView(response, this.chooseGateway(response, leaders))
+        const needsGateway = leadersOf(response).length > 1 || connection.view === 'gateway'
+        connection.view = needsGateway && mayBePlainProducer(connection) && this.forwarder.isAvailable ? 'gateway' : 'real'
+        return connection.view === 'real' ? response : this.withGateway(request, response, connection, context.connection)
       })
     }
   }
 
-  /** This broker, unless it is fenced, and so not listed, or cannot reach one of the leaders. */
-  private chooseGateway({ brokers }: ResponseDraftOf<'metadata'>, leaders: ReadonlySet<NodeId>): NodeId {
-    const { config, links } = this.context
-    if (!brokers.some((it) => it.nodeId === config.nodeId)) return Math.min(...leaders)
-    return links.unreachable.find((it) => leaders.has(it.id))?.id ?? config.nodeId
+  private withGateway(
+    request: RequestOf<'metadata'>,
+    response: ResponseDraftOf<'metadata'>,
+    connection: KafkajsConnection,
+    socket: ConnectionContext,
+  ): ResponseDraftOf<'metadata'> {
+    const { config, links, ports } = this.context
+    const isProducer = connection.role === 'plain'
+    const situation = {
+      self: config.nodeId,
+      unfenced: response.brokers.map((it) => it.nodeId),
+      leaders: leadersOf(response),
+      unreachable: links.unreachable.map((it) => it.id),
+      isProducer,
+      named: connection.gateway,
+      writingMs: connection.writingSince === null ? null : ports.clock.mono() - connection.writingSince,
+      sinceAskedMs: this.clients.onGatewayRequest(request, connection, socket),
+    }
+    const choice = chooseGateway(situation, this.choices)
+    if (choice.gateway !== connection.gateway) this.choices += 1
+    if (choice.gateway !== config.nodeId) connection.writingSince = null
+    connection.gateway = choice.gateway
+    return gatewayView(response, choice, (id: NodeId) => (isProducer || id === config.nodeId ? id : aliasOf(id)))
+  }
+
+  private findCoordinator(next: Handler<'findCoordinator'>): Handler<'findCoordinator'> {
+    return (request, context) => {
+      if (this.connections.observe('findCoordinator', context)?.view !== 'gateway') return next(request, context)
+      const self = this.context.config.nodeId
+      return mapResponse(next(request, context), (response: ResponseDraftOf<'findCoordinator'>) =>
+        response.nodeId === self ? { ...response, nodeId: aliasOf(self) } : response,
+      )
+    }
   }
 
   private produce(next: Handler<'produce'>): Handler<'produce'> {
@@ -105,24 +142,20 @@ export class KafkajsGateway implements ClientWorkaround {
       }
       const connection = this.connections.observeProduce(request, context)
       if (connection === null) return next(request, context)
-      const mayHaveGateway = connection.view === 'gateway' || !connection.hasWritten
       const firstBatch = request.topicData[0]?.partitionData[0]
-      // kafkajs drops a call's records from the request if a Metadata response has just renumbered the broker.
+      // kafkajs drops a call's records from the request if a Metadata response has just replaced the gateway.
       if (firstBatch === undefined)
-        return request.acks !== 0 && (connection.role === 'plain' || connection.view === 'gateway')
-          ? refuseProduce(request)
-          : next(request, context)
-      if (!connection.hasWritten)
+        return request.acks !== 0 && connection.role !== 'other' ? refuseProduce(request) : next(request, context)
+      if (connection.writingSince === null) {
+        connection.writingSince = context.receivedAt
         this.clients.onFirstProduce(
           connection,
           request.topicData.map((it) => it.name),
         )
-      const isRemote = this.forwarder.hasRemoteBatch(request, context)
-      const isIdempotent = isRemote && hasProducerId(firstBatch)
+      }
+      if (!this.forwarder.hasRemoteBatch(request, context)) return next(request, context)
       // An idempotent producer's new connection can look like a plain one's. Storing a part of its request could duplicate records.
-      if (isIdempotent && mayHaveGateway) return refuseProduce(request)
-      connection.hasWritten = true
-      return isRemote && !isIdempotent ? this.forwarder.produce(request, context, next) : next(request, context)
+      return hasProducerId(firstBatch) ? refuseProduce(request) : this.forwarder.produce(request, context, next)
     }
   }
 

@@ -1,5 +1,6 @@
 import { viewBytes } from '../../../base/borrowed.ts'
 import { BoundedCache } from '../../../base/bounded-cache.ts'
+import type { Millis, NodeId } from '../../../base/units.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../../network/server/handlers.ts'
 import { truncated } from '../../../network/server/list-connections.ts'
@@ -31,12 +32,14 @@ export interface KafkajsConnection extends KafkajsClient {
   role: Role
   /** It began with ApiVersions, which a kafkajs client sends only to a bootstrap address. */
   readonly isBootstrap: boolean
-  /** The broker has accepted a Produce request on it. */
-  hasWritten: boolean
   /** The latest Metadata request on it had `allowAutoTopicCreation: false`. */
   forbidsTopicCreation: boolean
   /** The latest successful Metadata response on it. */
   view: 'none' | 'real' | 'gateway'
+  /** The gateway that it last received. */
+  gateway: NodeId | null
+  /** Its first Produce request since it last received another broker as its gateway. */
+  writingSince: Millis | null
   /** The first topic of a fetcher's latest request. */
   fetchedTopic: string | null
 }
@@ -67,7 +70,7 @@ export class KafkajsConnections {
     if (known === undefined && otherLibraryClientId.test(context.clientId)) return this.exclude(context)
     const connection = known ?? this.add(context, api === 'apiVersions')
     if (api === 'fetch') connection.role = 'fetcher'
-    else if (!isSentByPlainProducer(api) && (connection.role === 'unknown' || connection.role === 'plain')) connection.role = 'other'
+    else if (!isSentByPlainProducer(api) && mayBePlainProducer(connection)) connection.role = 'other'
     return connection
   }
 
@@ -99,9 +102,10 @@ export class KafkajsConnections {
       host: socket.canonicalHost,
       role: 'unknown',
       isBootstrap,
-      hasWritten: false,
       forbidsTopicCreation: false,
       view: 'none',
+      gateway: null,
+      writingSince: null,
       fetchedTopic: null,
     }
     this.open.add(connection)
@@ -118,6 +122,10 @@ export class KafkajsConnections {
     if (apiKey !== apis.apiVersions.key) this.otherLibraries.set(keyOfClient({ host: socket.canonicalHost, clientId }), true)
     return null
   }
+}
+
+export function mayBePlainProducer({ role }: KafkajsConnection): boolean {
+  return role === 'unknown' || role === 'plain'
 }
 
 export function keyOfClient({ host, clientId }: KafkajsClient): string {

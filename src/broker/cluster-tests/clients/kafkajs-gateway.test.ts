@@ -18,7 +18,8 @@ import { kafkajsVersions } from '../../api/kafkajs-recognition.ts'
 
 const limit = { timeoutMs: 30_000 }
 const realLeaders = [1, 2]
-const gatewayAt = (id: number) => realLeaders.map(() => 2 ** 30 + id)
+const gatewayAt = (id: number) => realLeaders.map(() => id)
+const alias = (id: number) => 2 ** 30 + id
 const users = 'username="node" password="secret" user_node="secret" user_alice="secret"'
 const plainLogin = `org.apache.kafka.common.security.plain.PlainLoginModule required ${users};`
 const secured = {
@@ -56,17 +57,19 @@ async function setUp(properties: Readonly<Record<string, string>> = {}) {
   }
   const send = async (...request: Parameters<typeof start>) =>
     (await world.run(start(...request))).responses.flatMap((it) => it.partitionResponses.map(({ errorCode }) => errorName(errorCode)))
-  const leadersAt = async (peer: Peer, allowAutoTopicCreation = true) => {
-    const request = { topics: [{ name: 't' }], allowAutoTopicCreation }
-    const { topics } = await world.run(peer.request(apis.metadata, kafkajsVersions.metadata, request, limit))
-    return topics.flatMap(({ partitions }) => partitions.map((it) => it.leaderId))
-  }
+  const ask = (peer: Peer, allowAutoTopicCreation = true) =>
+    world.run(peer.request(apis.metadata, kafkajsVersions.metadata, { topics: [{ name: 't' }], allowAutoTopicCreation }, limit))
+  const leadersAt = async (...request: Parameters<typeof ask>) =>
+    (await ask(...request)).topics.flatMap(({ partitions }) => partitions.map((it) => it.leaderId))
+  const brokersAt = async (peer: Peer) => (await ask(peer)).brokers.map((it) => it.nodeId).toSorted((a, b) => a - b)
+  const coordinatorAt = async (peer: Peer) =>
+    (await world.run(peer.request(apis.findCoordinator, kafkajsVersions.findCoordinator, { key: 'g', keyType: 0 }, limit))).nodeId
   const fetch = (peer: Peer) => {
     const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }] }]
     return world.run(peer.request(apis.fetch, kafkajsVersions.fetch, { maxWaitMs: 100, minBytes: 1, topics }, limit))
   }
   const stored = () => [0, 1].map((partition) => world.recordsOf(world.leaderOf('t', partition), 't', partition).length)
-  return { world, events, peerOf, admin, start, send, leadersAt, fetch, stored }
+  return { world, events, peerOf, admin, start, send, leadersAt, brokersAt, coordinatorAt, fetch, stored }
 }
 
 function allow(principal: string, topic: string, operation: keyof typeof AclOperation) {
@@ -82,7 +85,74 @@ test('a possible producer gets a gateway from its first request on, and an admin
   assert.deepEqual(stored(), [1, 1])
   assert.deepEqual(await leadersAt(producer), gatewayAt(3))
   assert.deepEqual(await leadersAt(peerOf(3), false), realLeaders)
-  assert.deepEqual(await send(producer, []), ['NOT_LEADER_OR_FOLLOWER'])
+  for (const peer of [producer, peerOf(2)]) assert.deepEqual(await send(peer, []), ['NOT_LEADER_OR_FOLLOWER'])
+})
+
+test('a starting consumer misses every coordinator, and after a second request it can ask only this broker', async () => {
+  const { world, peerOf, brokersAt, leadersAt, coordinatorAt } = await setUp()
+  await coordinatorAt(peerOf(1, 'node', 'admin'))
+  await world.clock.advance(5_000)
+  const coordinator = await coordinatorAt(peerOf(1, 'node', 'admin'))
+  const consumer = peerOf(coordinator)
+  assert.deepEqual(await brokersAt(consumer), [coordinator, alias(coordinator === 1 ? 2 : 1)])
+  assert.deepEqual(await brokersAt(consumer), [coordinator])
+  assert.equal(await coordinatorAt(consumer), alias(coordinator))
+  assert.deepEqual(await leadersAt(consumer), realLeaders)
+  assert.equal(await coordinatorAt(consumer), coordinator)
+})
+
+test('a gateway passes its producer on, lists no third broker, and repeats that choice until the new gateway is fenced', async () => {
+  const { world, peerOf, send, brokersAt, leadersAt } = await setUp()
+  const producer = peerOf(3)
+  await send(producer, [0, 1])
+  assert.deepEqual(await brokersAt(producer), [1, 2, 3])
+  await world.clock.advance(10_000)
+  assert.deepEqual(await brokersAt(producer), [2, 3])
+  for (let round = 0; round < 3; round += 1) {
+    await world.clock.advance(1_000)
+    assert.deepEqual(await leadersAt(producer), gatewayAt(2))
+  }
+  await world.stop(2)
+  await world.clock.advance(1_000)
+  assert.deepEqual(await leadersAt(producer), gatewayAt(1))
+})
+
+test('a broker takes a producer back if it asks again at once, or writes there again', async () => {
+  const { world, peerOf, send, leadersAt } = await setUp()
+  const [asking, writing] = [peerOf(1), peerOf(1)]
+  for (const peer of [asking, writing]) await send(peer, [0, 1])
+  await world.clock.advance(10_000)
+  assert.deepEqual([await leadersAt(asking), await leadersAt(asking)], [gatewayAt(2), gatewayAt(1)])
+  assert.deepEqual(await leadersAt(writing), gatewayAt(2))
+  await world.clock.advance(1_000)
+  await send(writing, [0, 1])
+  assert.deepEqual(await leadersAt(writing), gatewayAt(1))
+})
+
+test('a consumer that reconnects gets the real leaders, and a client that has not revealed itself gets a gateway', async () => {
+  const { world, peerOf, leadersAt, coordinatorAt } = await setUp()
+  const reconnect = async (peer: Peer) => {
+    peer.close()
+    await world.clock.advance(300)
+    return peerOf(1)
+  }
+  const producer = peerOf(1)
+  await leadersAt(producer)
+  const consumer = await reconnect(producer)
+  assert.deepEqual(await leadersAt(consumer), gatewayAt(1))
+  await coordinatorAt(consumer)
+  assert.deepEqual(await leadersAt(await reconnect(consumer)), realLeaders)
+})
+
+test('a running consumer that was taken for a producer gets the real leaders at a later refresh', async () => {
+  const { world, peerOf, leadersAt, fetch } = await setUp()
+  const [main, fetcher] = [peerOf(1), peerOf(1)]
+  await leadersAt(main)
+  await fetch(fetcher)
+  assert.deepEqual(await leadersAt(main), gatewayAt(1))
+  await world.clock.advance(11_000)
+  await fetch(fetcher)
+  assert.deepEqual(await leadersAt(main), realLeaders)
 })
 
 test('the gateway repeats only the batch whose leader has died', async () => {
@@ -160,12 +230,12 @@ test('a forwarded batch with acks=all is refused below the minimum ISR', async (
   assert.deepEqual(stored(), [0, 0])
 })
 
-test('an idempotent producer that got a gateway stores nothing through it, and then gets the real leaders', async () => {
+test("an idempotent producer's request for several leaders stores nothing, and it then gets the real leaders", async () => {
   const { peerOf, send, leadersAt, stored } = await setUp()
   const producer = peerOf(1)
-  assert.deepEqual(await leadersAt(producer), gatewayAt(1))
-  assert.deepEqual(await send(producer, [0, 1], { producerId: 7, baseSequence: 0 }), ['NOT_LEADER_OR_FOLLOWER', 'NOT_LEADER_OR_FOLLOWER'])
-  assert.deepEqual(stored(), [0, 0])
+  assert.deepEqual(await send(producer, [0], { producerId: 7, baseSequence: 0 }), ['NONE'])
+  assert.deepEqual(await send(producer, [0, 1], { producerId: 7, baseSequence: 1 }), ['NOT_LEADER_OR_FOLLOWER', 'NOT_LEADER_OR_FOLLOWER'])
+  assert.deepEqual(stored(), [1, 0])
   for (const peer of [producer, peerOf(1)]) assert.deepEqual(await leadersAt(peer), realLeaders)
 })
 

@@ -11,7 +11,7 @@ export const kafkajsMutants = [
     name: 'a kafkajs producer gets a gateway only after its first write',
     history: 'Odradek 0.8.0 and Kafka: a retry skips the broker that has acknowledged another part of the call',
     rule: 'CL-2',
-    ...edit('gateway-clients', "return connection.role === 'unknown'\n", 'return false\n'),
+    ...edit('gateway', '&& mayBePlainProducer(connection)', "&& connection.role === 'plain'"),
   },
   {
     name: 'a kafkajs gateway acknowledges a batch that no leader has',
@@ -29,7 +29,7 @@ export const kafkajsMutants = [
     name: "a kafkajs gateway stores a part of an idempotent producer's request",
     history: 'Hypothetical: the retry gives the same sequence numbers to other records',
     rule: 'CL-1',
-    ...edit('gateway', 'if (isIdempotent && mayHaveGateway) return refuseProduce(request)', ''),
+    ...edit('gateway', 'hasProducerId(firstBatch) ? refuseProduce(request)', 'hasProducerId(firstBatch) ? next(request, context)'),
   },
   {
     name: 'a kafkajs gateway forwards acks=all as acks=1',
@@ -45,6 +45,12 @@ export const kafkajsMutants = [
       { file: 'broker/channels/broker-channel.ts', find: 'destination.connections.find((it) => it.senders.has(sender)) ?? ', replace: '' },
     ],
     detectors,
+  },
+  {
+    name: "a kafkajs producer's source of metadata changes its gateway",
+    history: 'Hypothetical: a call through the new gateway overtakes one through the old',
+    rule: 'CL-3',
+    ...edit('gateway-choice', 'if (named !== null && unfenced', 'if (named === self && unfenced'),
   },
   {
     name: "a client with a kafkajs gateway's client id has no quota",
