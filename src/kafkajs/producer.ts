@@ -1,5 +1,6 @@
 // The producer that the application sees. It decides which failures replace the underlying kafkajs producer.
 import type { Kafka, Producer, ProducerConfig, Sender, Transaction } from './client-types.ts'
+import { retryDuringHandshake } from './handshake-retry.ts'
 import { OrderedSender, senderOf } from './ordered-sender.ts'
 import { createDefaultPartitioner, fixedPartitioner } from './partitioning.ts'
 import { type Lease, ReplaceableProducer } from './replaceable-producer.ts'
@@ -25,7 +26,7 @@ export function createProducer(kafka: Kafka, config: ProducerConfig): Producer {
   async function run<T>(call: (sender: Sender) => Promise<T>, usesSequences: boolean): Promise<T> {
     const lease = await inner.acquire()
     try {
-      return await call(lease.producer)
+      return await retryDuringHandshake(() => call(lease.producer))
     } catch (error) {
       if (usesSequences) lease.replace()
       throw error

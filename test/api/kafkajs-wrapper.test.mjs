@@ -198,6 +198,17 @@ test('concurrent calls are stored once and in order through lost responses, and 
   assert.equal((await send(producer, 'again'))[0].baseOffset, '30')
 })
 
+test("a retry that meets another call's handshake is repeated, and stores its record once", async (t) => {
+  const producer = await connect(safeProducer, { idempotent: true })
+  await send(producer, 'a')
+  await cluster.dropNextResponse('Produce')
+  const { mock } = t.mock.method(Broker.prototype, 'produce')
+  mock.mockImplementationOnce(() => Promise.reject(new Error('Broker not connected')), 1)
+  await send(producer, 'b')
+  assert.deepEqual(await stored(), ['a', 'b'])
+  assert.equal(mock.callCount(), 3)
+})
+
 test("sendBatch partitions like kafkajs's default, and keeps headers and timestamps", async () => {
   await cluster.createTopic('keyed', { partitions: 7 })
   const keys = Array.from({ length: 40 }, (_, at) => (at % 2 === 0 ? 'é键k'.repeat(at).slice(0, at / 2) : Buffer.alloc(at, 200 + at)))
