@@ -60,7 +60,9 @@ describe('groups of all four types move from Kafka to Odradek and back', { skip:
     }))
     queueId = (await ask('createTopics', 7, { topics, timeoutMs: 10_000 })).topics.find(({ name }) => name === 'queue').topicId
     await Promise.all(topics.map(({ name }) => cluster.waitInSync(name)))
-    const configs = [{ name: 'share.auto.offset.reset', configOperation: 0, value: 'earliest' }]
+    // With a delivery limit, Odradek too redelivers a released record at once.
+    const settings = { 'share.auto.offset.reset': 'earliest', 'share.delivery.count.limit': '5' }
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
     await ask('incrementalAlterConfigs', 1, { resources: [{ resourceType: groupConfigResource, resourceName: 'share', configs }] })
     const records = buildBatch(
       { timestamp: Date.now() },

@@ -121,7 +121,7 @@ describe('the chart', { skip: without('helm') }, () => {
 
   test('refuses unsafe values', () => {
     for (const [changes, message] of [
-      [{ auth: {}, oidc: {} }, /would let everyone/],
+      [{ auth: { enabled: false }, oidc: {} }, /would let everyone/],
       [{ oidc: { ...oidc, audience: '' } }, /oidc.audience is required/],
       [{ config: { 'sasl.enabled.mechanisms': 'OAUTHBEARER' } }, /would rename/],
       [{ config: { 'sasl.oauthbearer.jwks.endpoint.url': 'https://login.example/keys' } }, /any user's name/],

@@ -20,11 +20,11 @@ test('the build states what it supports', () => {
   assert.deepEqual(JSON.parse(readFileSync(new URL(`../../../${supportPath}`, import.meta.url), 'utf8')), ownSupport)
 })
 
-test('the statement has every field and key of 0.8.0, so neither release finds an obstacle to the upgrade', { skip }, async () => {
+test('the statement has every field of 0.8.0, and lacks only the keys that the changelog removes', { skip }, async () => {
   const old = (await loadReleased(releases['0.8.0'], 'admin/release-support.js')).ownSupport
   const lacking = (names, own) => names.filter((it) => !own.includes(it))
   assert.deepEqual(lacking(Object.keys(old), Object.keys(ownSupport)), [])
-  assert.deepEqual(lacking(old.keys, ownSupport.keys), [])
+  assert.deepEqual(lacking(old.keys, ownSupport.keys), ['odradek.durability.default', 'odradek.kafkajs.producer.guard.enable'])
   assert.ok(ownSupport.queueControl >= old.queueControl)
 })
 
