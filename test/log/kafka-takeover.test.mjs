@@ -25,7 +25,9 @@ async function alternate({ from, to, signal, nodes }) {
   try {
     await sample.createTopics()
     await sample.run('createTopic', { topic: 'load', partitions: 2, replicationFactor: nodes })
-    await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 100 })
+    // After a crash, also its own, Kafka recognizes only a producer's last batch. The client then stores the earlier ones in flight again.
+    const props = { 'max.in.flight.requests.per.connection': '1' }
+    await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 100, props })
     await sample.write()
     for (const [kind, by] of [[to, signal], ...(runsAllVariants ? [[to, other]] : []), [from, signal]]) {
       const before = await sample.snapshot()
