@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { runCli } from '../../rig/cli.mjs'
+import { until } from '../../rig/processes.mjs'
 import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
 
@@ -26,6 +27,18 @@ async function restartTwoEmpty(book, deployment) {
     Object.assign(node, { environment: {}, startedBy: [] })
   }
   return { survivor, emptied }
+}
+
+/** Whether the survivor's logs count as complete depends on the order in which the brokers register. */
+async function giveUpLostDisks(book, deployment) {
+  const step = async () => {
+    const { status, stdout } = await deployment.cli.run('health -o json')
+    const problem = JSON.parse(stdout).problems.find((it) => it.kind === book.quote('unclean-recovery-waits'))
+    const [, command] = /Mount the original volume.*"odradek ([^"]+)"/.exec(problem?.message ?? '') ?? []
+    if (command !== undefined) await deployment.cli.run(`${command} --yes`)
+    return status === 0
+  }
+  await until('the cluster is healthy', step, { timeoutMs: 60_000, everyMs: 200 })
 }
 
 async function formatEmpty(book, deployment, nodes) {
@@ -61,13 +74,14 @@ runbook('Nodes with empty disks', staticQuorum, async (book, deployment) => {
   const { survivor, emptied } = await restartTwoEmpty(book, deployment)
   for (const node of emptied) assert.match(await book.untilLogged(node, 'quorum-awaits-voters'), /waits for voters? 1/)
   await deployment.start([survivor])
+  await giveUpLostDisks(book, deployment)
 
   // To keep the old cluster.
   await formNewCluster(book, deployment)
   await deployment.stop(emptied)
   await formatEmpty(book, deployment, emptied)
   await deployment.start(deployment.nodes)
-  await book.untilHealthy()
+  await giveUpLostDisks(book, deployment)
   await deployment.assertAllRead()
 
   // To continue with the other controllers.
