@@ -96,6 +96,8 @@ const acksAll = -1
 const acksLeader = 1
 /** KIP-951. */
 const firstVersionWithHints = 10
+/** For a request whose timeout is not positive. It succeeds on a sole replica of Kafka, but would never outlast an fsync. */
+const missingTimeoutMs: Millis = 5_000
 const adminClientId = '__admin_client'
 /** Kafka returns the log start offset with these errors of an append (ReplicaManager.appendToLocalLog). */
 const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
@@ -214,7 +216,7 @@ class ProduceOperation implements BatchSource {
     this.requestRefusal = transactionalRefusal(request, accessOf(context))
     this.request = request
     this.context = context
-    this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
+    this.deadline = deps.clock.mono() + (request.timeoutMs > 0 ? request.timeoutMs : missingTimeoutMs)
     this.slices = new TimeSlices(deps.clock, appendSliceMs)
     const hasHints = context.apiVersion >= firstVersionWithHints
     this.hints = new LeaderHints(() => deps.view.image, context.connection.listenerName, { leaders: hasHints, endpoints: hasHints })

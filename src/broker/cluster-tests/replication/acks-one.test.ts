@@ -99,3 +99,9 @@ test('acks=1 does not fail because of a timeout that Kafka ignores', async () =>
   const { world, leader } = await startPair()
   assert.equal((await produceRaw(world, leader, at, batchOf('x'), { acks: 1, timeoutMs: 0 })).errorCode, ErrorCode.NONE)
 })
+
+test('acks=all does not fail because its timeout is zero or negative', async () => {
+  const { world, leader } = await startPair()
+  for (const timeoutMs of [0, -1])
+    assert.equal((await produceRaw(world, leader, at, batchOf('x'), { acks: -1, timeoutMs })).errorCode, ErrorCode.NONE)
+})
