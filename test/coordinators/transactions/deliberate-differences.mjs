@@ -16,6 +16,10 @@ const staleEpochBump = [
  * the transaction versions at which they differ.
  */
 const differences = {
+  // The request resembles that of kafkajs, which gets no aborted batch.
+  'Fetch and ListOffsets in every version': [
+    [/^Fetch v11 /, 'NONE hw=3 lso=2 aborted=[] [0: P1/0 ABORT C+-2 attributes=48 sequence=-1 time=0, 1: P1/0 ABORT C]'],
+  ],
   // The response includes the log's offsets.
   'Fetch and ListOffsets with interleaved transactions': [[/=> OFFSET_OUT_OF_RANGE/, 'OFFSET_OUT_OF_RANGE hw=6 lso=1 aborted=null []']],
   // Batches are validated before the coordinator is asked, so a refused batch starts no transaction.

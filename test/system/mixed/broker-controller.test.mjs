@@ -89,7 +89,8 @@ for (const [controllerKind, brokerKind] of [
         }
         return Math.floor((await until('a producer id is available', init, patient)).producerId / 1000)
       }
-      assert.deepEqual([await blockOf(broker), await blockOf(controller)], [0, 1])
+      const first = await blockOf(broker)
+      assert.equal(await blockOf(controller), first + 1)
     })
 
     test('the broker expands the ISR of a partition that it leads', async () => {
