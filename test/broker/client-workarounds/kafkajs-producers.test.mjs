@@ -96,19 +96,6 @@ void test('that also holds over TLS to IPv4 addresses, with a socket factory tha
   assertNoLoss(await loadDuring(cluster, 'tls', () => cluster.broker(2).kill(), { socketFactory }))
 })
 
-void test('a producer leaves a frozen gateway when it refreshes its metadata', async (t) => {
-  const { cluster, connectProducer, copiesOf } = await setUp(t)
-  const retry = { retries: 100, maxRetryTime: 300 }
-  const ports = new Set()
-  const socketFactory = ({ host, port, onConnect }) => (ports.add(port), net.connect({ host, port }, onConnect))
-  const send = await connectProducer({ metadataMaxAge: 2000, retry }, { requestTimeout: 1000, socketFactory })
-  await until('broker 1 has passed the producer on', () => send(toBoth('before')).then(() => ports.size > 1), { timeoutMs: 60_000 })
-  await cluster.broker(2).pause()
-  await send(toBoth('during'))
-  await cluster.broker(2).resume()
-  assert.ok(!(await copiesOf(toBoth('during'))).includes(0))
-})
-
 void test('an idempotent safeProducer rejects no call while all its connections break again and again', async (t) => {
   const { cluster, kafka, connected, copiesOf } = await setUp(t)
   const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: 100 }

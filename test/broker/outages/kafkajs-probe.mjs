@@ -20,7 +20,7 @@ async function produce(name, producer, partition) {
 
 async function connect(kafka, { name, group, settings }) {
   const config = { createPartitioner: Partitioners.DefaultPartitioner, ...settings }
-  // The manual's tuned producer is a safeProducer.
+  // The manual's tuned producer is a safeProducer, which does not depend on one gateway.
   const producer = settings?.metadataMaxAge === undefined ? kafka.producer(config) : safeProducer(kafka, config)
   await producer.connect()
   await producer.send({ topic: name, messages: [{ value: 'connected' }] })

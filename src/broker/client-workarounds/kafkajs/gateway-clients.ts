@@ -12,14 +12,11 @@ import { type KafkajsConnection, type KafkajsConnections, keyOfClient } from './
 interface Asked {
   /** The checksum of its topics. */
   readonly topics: number
-  readonly at: Millis
   /** When its connection first received one. */
   readonly firstAt: Millis
 }
 
 const rememberedClientsMax = 10_000
-/** A consumer restarts after its first retry time, 300 ms by default. */
-const restartMsMax: Millis = 3_000
 /** A producer writes as soon as it has its metadata, or after the delay of a retry. */
 const firstWriteMsMax: Millis = 10_000
 
@@ -28,8 +25,6 @@ export class GatewayClients {
   private readonly connections: KafkajsConnections
   private readonly consumers: ConsumerConnections
   private readonly lastAsked = new WeakMap<KafkajsConnection, Asked>()
-  /** When a consumer closed a connection that had received a gateway. By client and topics. */
-  private readonly consumersLeftAt = new BoundedCache<string, Millis>(rememberedClientsMax)
   /** By client and topic. */
   private readonly producersWithoutGateway = new BoundedCache<string, true>(rememberedClientsMax)
 
@@ -49,14 +44,12 @@ export class GatewayClients {
       connection.role = 'other'
   }
 
-  /** Call it when the connection receives a gateway. Returns the time since it last received one for the same topics, or Infinity. */
-  onGatewayRequest(request: RequestOf<'metadata'>, connection: KafkajsConnection, socket: ConnectionContext): Millis {
+  /** Call it when the connection receives a gateway. Returns whether its previous one was for the same topics. */
+  onGatewayRequest(request: RequestOf<'metadata'>, connection: KafkajsConnection): boolean {
     const previous = this.lastAsked.get(connection)
-    const at = this.clock.mono()
-    const asked = { topics: checksumOf(topicsOf(request)), at, firstAt: previous?.firstAt ?? at }
+    const asked = { topics: checksumOf(topicsOf(request)), firstAt: previous?.firstAt ?? this.clock.mono() }
     this.lastAsked.set(connection, asked)
-    if (previous === undefined) socket.onClose(() => this.onClosed(connection, socket))
-    return previous?.topics === asked.topics ? at - previous.at : Infinity
+    return previous?.topics === asked.topics
   }
 
   onFirstProduce(connection: KafkajsConnection, topics: readonly string[]): void {
@@ -75,20 +68,8 @@ export class GatewayClients {
       return this.hasLeftGatewayUnused(connection) && this.consumers.isMainConnection(socket, connection, topics)
     return (
       topics.some((topic) => this.producersWithoutGateway.get(`${keyOfClient(connection)} ${topic}`)) ||
-      this.isRestartedConsumer(connection, topics) ||
       this.consumers.isMainConnection(socket, connection, topics)
     )
-  }
-
-  /** With `retries: 0`, a consumer that misses its coordinator's id restarts, and would get a gateway each time. */
-  private isRestartedConsumer(connection: KafkajsConnection, topics: readonly string[]): boolean {
-    const leftAt = this.consumersLeftAt.get(`${keyOfClient(connection)} ${checksumOf(topics)}`) ?? -Infinity
-    return this.clock.mono() - leftAt < restartMsMax
-  }
-
-  private onClosed(connection: KafkajsConnection, socket: ConnectionContext): void {
-    if (connection.role !== 'other' || !socket.wasLost) return
-    this.consumersLeftAt.set(`${keyOfClient(connection)} ${this.lastAsked.get(connection)?.topics}`, this.clock.mono())
   }
 
   private hasLeftGatewayUnused(connection: KafkajsConnection): boolean {

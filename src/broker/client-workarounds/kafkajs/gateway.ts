@@ -2,14 +2,7 @@ import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../../base/metrics/writer.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { hasClusterAction } from '../../../network/server/authorization/access.ts'
-import {
-  type ConnectionContext,
-  type Handler,
-  mapResponse,
-  type RequestOf,
-  type ResponseDraftOf,
-  wrapEach,
-} from '../../../network/server/handlers.ts'
+import { type Handler, mapResponse, type RequestOf, type ResponseDraftOf, wrapEach } from '../../../network/server/handlers.ts'
 import { kafkajsProducersField } from '../../../protocol/health-fields.ts'
 import { isKafkajsGatewayClientId } from '../../../protocol/senders.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
@@ -27,11 +20,11 @@ const reportedClientIdLengthMax = 200
  * For kafkajs 2.2.4, whose `send()` can resolve with records missing (decision 0114). A retry partitions and routes all records again, but
  * skips each broker that has acknowledged a part of the call.
  *
- * A producer without idempotence therefore never learns of two leaders. Its Metadata responses name one broker, which
+ * A producer without idempotence therefore never learns of two leaders. The broker that responds to its Metadata request names itself, and
  * forwards the batches. An attempt is then one request, which kafkajs either completes or repeats as a whole.
  *
  * A consumer's first Metadata request equals a producer's. kafkajs looks a coordinator's id up in its metadata, and asks again if the id is
- * missing. So a client that has not written gets an alias for every broker but this one, and for this one as a coordinator. This broker
+ * missing. So a client that is starting gets an alias for every broker but this one, and for this one as a coordinator. This broker
  * keeps its id in Metadata, because kafkajs mishandles the requests to its bootstrap broker while that is renumbered.
  */
 export class KafkajsGateway implements ClientWorkaround {
@@ -40,7 +33,6 @@ export class KafkajsGateway implements ClientWorkaround {
   private readonly consumers: ConsumerConnections
   private readonly clients: GatewayClients
   private readonly forwarder: ProduceForwarder
-  private choices = 0
 
   constructor(context: WorkaroundContext) {
     this.context = context
@@ -93,7 +85,7 @@ export class KafkajsGateway implements ClientWorkaround {
         // A producer keeps its gateway, because a change of route can reorder its concurrent calls.
         const needsGateway = leadersOf(response).length > 1 || connection.view === 'gateway'
         connection.view = needsGateway && mayBePlainProducer(connection) && this.forwarder.isAvailable ? 'gateway' : 'real'
-        return connection.view === 'real' ? response : this.withGateway(request, response, connection, context.connection)
+        return connection.view === 'real' ? response : this.withGateway(request, response, connection)
       })
     }
   }
@@ -102,30 +94,24 @@ export class KafkajsGateway implements ClientWorkaround {
     request: RequestOf<'metadata'>,
     response: ResponseDraftOf<'metadata'>,
     connection: KafkajsConnection,
-    socket: ConnectionContext,
   ): ResponseDraftOf<'metadata'> {
-    const { config, links, ports } = this.context
-    const isProducer = connection.role === 'plain'
-    const situation = {
+    const { config, links } = this.context
+    const isStarting = connection.isBootstrap && connection.role === 'unknown'
+    const choice = chooseGateway({
       self: config.nodeId,
       unfenced: response.brokers.map((it) => it.nodeId),
       leaders: leadersOf(response),
       unreachable: links.unreachable.map((it) => it.id),
-      isProducer,
-      named: connection.gateway,
-      writingMs: connection.writingSince === null ? null : ports.clock.mono() - connection.writingSince,
-      sinceAskedMs: this.clients.onGatewayRequest(request, connection, socket),
-    }
-    const choice = chooseGateway(situation, this.choices)
-    if (choice.gateway !== connection.gateway) this.choices += 1
-    if (choice.gateway !== config.nodeId) connection.writingSince = null
-    connection.gateway = choice.gateway
-    return gatewayView(response, choice, (id: NodeId) => (isProducer || id === config.nodeId ? id : aliasOf(id)))
+      isStarting,
+      isRepeated: this.clients.onGatewayRequest(request, connection),
+    })
+    return gatewayView(response, choice, (id: NodeId) => (isStarting && id !== config.nodeId ? aliasOf(id) : id))
   }
 
   private findCoordinator(next: Handler<'findCoordinator'>): Handler<'findCoordinator'> {
     return (request, context) => {
-      if (this.connections.observe('findCoordinator', context)?.view !== 'gateway') return next(request, context)
+      const connection = this.connections.observe('findCoordinator', context)
+      if (connection?.view !== 'gateway' || !connection.isBootstrap) return next(request, context)
       const self = this.context.config.nodeId
       return mapResponse(next(request, context), (response: ResponseDraftOf<'findCoordinator'>) =>
         response.nodeId === self ? { ...response, nodeId: aliasOf(self) } : response,
@@ -146,8 +132,8 @@ export class KafkajsGateway implements ClientWorkaround {
       // kafkajs drops a call's records from the request if a Metadata response has just replaced the gateway.
       if (firstBatch === undefined)
         return request.acks !== 0 && connection.role !== 'other' ? refuseProduce(request) : next(request, context)
-      if (connection.writingSince === null) {
-        connection.writingSince = context.receivedAt
+      if (!connection.hasWritten) {
+        connection.hasWritten = true
         this.clients.onFirstProduce(
           connection,
           request.topicData.map((it) => it.name),

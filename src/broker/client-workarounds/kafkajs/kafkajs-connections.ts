@@ -1,6 +1,5 @@
 import { viewBytes } from '../../../base/borrowed.ts'
 import { BoundedCache } from '../../../base/bounded-cache.ts'
-import type { Millis, NodeId } from '../../../base/units.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../../network/server/handlers.ts'
 import { truncated } from '../../../network/server/list-connections.ts'
@@ -32,14 +31,12 @@ export interface KafkajsConnection extends KafkajsClient {
   role: Role
   /** It began with ApiVersions, which a kafkajs client sends only to a bootstrap address. */
   readonly isBootstrap: boolean
+  /** It has carried records. */
+  hasWritten: boolean
   /** The latest Metadata request on it had `allowAutoTopicCreation: false`. */
   forbidsTopicCreation: boolean
   /** The latest successful Metadata response on it. */
   view: 'none' | 'real' | 'gateway'
-  /** The gateway that it last received. */
-  gateway: NodeId | null
-  /** Its first Produce request since it last received another broker as its gateway. */
-  writingSince: Millis | null
   /** The first topic of a fetcher's latest request. */
   fetchedTopic: string | null
 }
@@ -102,10 +99,9 @@ export class KafkajsConnections {
       host: socket.canonicalHost,
       role: 'unknown',
       isBootstrap,
+      hasWritten: false,
       forbidsTopicCreation: false,
       view: 'none',
-      gateway: null,
-      writingSince: null,
       fetchedTopic: null,
     }
     this.open.add(connection)

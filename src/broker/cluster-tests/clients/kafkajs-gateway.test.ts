@@ -62,6 +62,11 @@ async function setUp(properties: Readonly<Record<string, string>> = {}) {
   const leadersAt = async (...request: Parameters<typeof ask>) =>
     (await ask(...request)).topics.flatMap(({ partitions }) => partitions.map((it) => it.leaderId))
   const brokersAt = async (peer: Peer) => (await ask(peer)).brokers.map((it) => it.nodeId).toSorted((a, b) => a - b)
+  const bootstrap = async (id: number) => {
+    const peer = peerOf(id)
+    await world.run(peer.request(apis.apiVersions, kafkajsVersions.apiVersions, {}, limit))
+    return peer
+  }
   const coordinatorAt = async (peer: Peer) =>
     (await world.run(peer.request(apis.findCoordinator, kafkajsVersions.findCoordinator, { key: 'g', keyType: 0 }, limit))).nodeId
   const fetch = (peer: Peer) => {
@@ -69,7 +74,7 @@ async function setUp(properties: Readonly<Record<string, string>> = {}) {
     return world.run(peer.request(apis.fetch, kafkajsVersions.fetch, { maxWaitMs: 100, minBytes: 1, topics }, limit))
   }
   const stored = () => [0, 1].map((partition) => world.recordsOf(world.leaderOf('t', partition), 't', partition).length)
-  return { world, events, peerOf, admin, start, send, leadersAt, brokersAt, coordinatorAt, fetch, stored }
+  return { world, events, peerOf, bootstrap, admin, start, send, leadersAt, brokersAt, coordinatorAt, fetch, stored }
 }
 
 function allow(principal: string, topic: string, operation: keyof typeof AclOperation) {
@@ -89,11 +94,11 @@ test('a possible producer gets a gateway from its first request on, and an admin
 })
 
 test('a starting consumer misses every coordinator, and after a second request it can ask only this broker', async () => {
-  const { world, peerOf, brokersAt, leadersAt, coordinatorAt } = await setUp()
+  const { world, peerOf, bootstrap, brokersAt, leadersAt, coordinatorAt } = await setUp()
   await coordinatorAt(peerOf(1, 'node', 'admin'))
   await world.clock.advance(5_000)
   const coordinator = await coordinatorAt(peerOf(1, 'node', 'admin'))
-  const consumer = peerOf(coordinator)
+  const consumer = await bootstrap(coordinator)
   assert.deepEqual(await brokersAt(consumer), [coordinator, alias(coordinator === 1 ? 2 : 1)])
   assert.deepEqual(await brokersAt(consumer), [coordinator])
   assert.equal(await coordinatorAt(consumer), alias(coordinator))
@@ -101,47 +106,21 @@ test('a starting consumer misses every coordinator, and after a second request i
   assert.equal(await coordinatorAt(consumer), coordinator)
 })
 
-test('a gateway passes its producer on, lists no third broker, and repeats that choice until the new gateway is fenced', async () => {
-  const { world, peerOf, send, brokersAt, leadersAt } = await setUp()
-  const producer = peerOf(3)
+test('a producer learns of all brokers once it has written, and of a second one while it adds topics', async () => {
+  const { world, bootstrap, send, brokersAt } = await setUp()
+  const producer = await bootstrap(3)
+  const other = { topics: [{ name: 't' }, { name: 't' }], allowAutoTopicCreation: true }
+  await world.run(producer.request(apis.metadata, kafkajsVersions.metadata, other, limit))
+  assert.deepEqual(await brokersAt(producer), [3, alias(1)])
   await send(producer, [0, 1])
   assert.deepEqual(await brokersAt(producer), [1, 2, 3])
-  await world.clock.advance(10_000)
-  assert.deepEqual(await brokersAt(producer), [2, 3])
-  for (let round = 0; round < 3; round += 1) {
-    await world.clock.advance(1_000)
-    assert.deepEqual(await leadersAt(producer), gatewayAt(2))
-  }
-  await world.stop(2)
-  await world.clock.advance(1_000)
-  assert.deepEqual(await leadersAt(producer), gatewayAt(1))
 })
 
-test('a broker takes a producer back if it asks again at once, or writes there again', async () => {
-  const { world, peerOf, send, leadersAt } = await setUp()
-  const [asking, writing] = [peerOf(1), peerOf(1)]
-  for (const peer of [asking, writing]) await send(peer, [0, 1])
-  await world.clock.advance(10_000)
-  assert.deepEqual([await leadersAt(asking), await leadersAt(asking)], [gatewayAt(2), gatewayAt(1)])
-  assert.deepEqual(await leadersAt(writing), gatewayAt(2))
-  await world.clock.advance(1_000)
-  await send(writing, [0, 1])
-  assert.deepEqual(await leadersAt(writing), gatewayAt(1))
-})
-
-test('a consumer that reconnects gets the real leaders, and a client that has not revealed itself gets a gateway', async () => {
-  const { world, peerOf, leadersAt, coordinatorAt } = await setUp()
-  const reconnect = async (peer: Peer) => {
-    peer.close()
-    await world.clock.advance(300)
-    return peerOf(1)
-  }
-  const producer = peerOf(1)
-  await leadersAt(producer)
-  const consumer = await reconnect(producer)
-  assert.deepEqual(await leadersAt(consumer), gatewayAt(1))
-  await coordinatorAt(consumer)
-  assert.deepEqual(await leadersAt(await reconnect(consumer)), realLeaders)
+test('a running client keeps all brokers under their ids when a new connection gets a gateway', async () => {
+  const { peerOf, brokersAt, leadersAt } = await setUp()
+  const connection = peerOf(1)
+  for (let round = 0; round < 2; round += 1) assert.deepEqual(await brokersAt(connection), [1, 2, 3])
+  assert.deepEqual(await leadersAt(connection), gatewayAt(1))
 })
 
 test('a running consumer that was taken for a producer gets the real leaders at a later refresh', async () => {

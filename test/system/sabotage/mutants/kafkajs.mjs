@@ -47,10 +47,11 @@ export const kafkajsMutants = [
     detectors,
   },
   {
-    name: "a kafkajs producer's source of metadata changes its gateway",
-    history: 'Hypothetical: a call through the new gateway overtakes one through the old',
+    name: 'a kafkajs gateway that has passed its producer on stays listed',
+    history: 'Hypothetical: the producer alternates between two gateways, and a call overtakes an earlier one',
     rule: 'CL-3',
-    ...edit('gateway-choice', 'if (named !== null && unfenced', 'if (named === self && unfenced'),
+    ...edit('gateway-choice', 'unfenced.filter((it) => it !== self)', 'unfenced'),
+    detectors: [{ test: 'broker/client-workarounds/kafkajs/gateway-choice.test.ts' }],
   },
   {
     name: "a client with a kafkajs gateway's client id has no quota",
