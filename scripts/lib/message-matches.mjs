@@ -5,6 +5,8 @@ const allowed = [
   // Kafka and S3 distinguish some refusals only by their text.
   'src/network/client/refusals.ts',
   'src/node/object-store/s3-errors.ts',
+  // kafkajs throws this error without a name or a code.
+  'src/kafkajs/handshake-retry.ts',
   // The simulations check the text that an operator reads.
   'src/sim/',
 ]
