@@ -173,7 +173,7 @@ async function failoverMs(east, west, topic) {
 async function measure(system, east, west) {
   const print = (name, text) => process.stdout.write(`${system.padEnd(11)}${name.padEnd(10)}${text}\n`)
   await writeBacklog(west, 'local')
-  await west.cli.ok('topic delete local')
+  await west.cli.ok('topic delete local --yes')
   const localPeaks = west.cluster.nodes.map(peakMiB)
 
   await writeBacklog(east, 'backlog')

@@ -108,7 +108,7 @@ test('files from PowerShell work, and an advised command repeats the scope and t
   assert.match(stderr, /"odradek rebalance apply --topic windows --exclude 2 -b \S+ --command-config .+"/)
   const plan = fileWith(utf16('{"partitions":[{"topic":"windows","partition":0,"replicas":[1,2]}]}'))
   assert.match(await admin.ok(['rebalance', 'apply', plan]), /Nothing to move/)
-  await admin.ok('topic delete windows')
+  await admin.ok('topic delete windows --yes')
 })
 
 test('the password prompt asks twice and shows nothing', async () => {

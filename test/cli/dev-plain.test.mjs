@@ -54,7 +54,7 @@ describe('a three-node cluster', () => {
     await second.waitForOutput(/all nodes are down/)
     assert.equal((await second.ended).code, 0)
 
-    const third = dev(data, port, '--fresh', '--host', '127.0.0.2')
+    const third = dev(data, port, '--fresh', '--yes', '--host', '127.0.0.2')
     const [registry] = /http:\S+/.exec(await third.waitForOutput(/Schema registry at http:\/\/127\.0\.0\.2:\d+\s/))
     await third.waitForOutput(/Warning: the cluster is open/)
     assert.deepEqual(await (await fetch(`${registry}/subjects`)).json(), [])

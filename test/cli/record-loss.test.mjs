@@ -28,7 +28,7 @@ async function create(topic, count) {
 /** The deleted topic has two records, and the existing one seven. */
 async function recreate(topic) {
   await create(topic, 2)
-  await cli.ok(`topic delete ${topic}`)
+  await cli.ok(`topic delete ${topic} --yes`)
   await create(topic, 7)
 }
 
@@ -39,15 +39,15 @@ function converse(words, ...steps) {
   return cli.run(words, { isTTY: true, input, onOutput })
 }
 
-for (const [at, [command, scriptStatus]] of [
-  ['topic delete T', 0],
-  ['topic delete T --purge', 0],
-  ['topic restore T --replace', 0],
-  ['topic alter T -c retention.bytes=1', 0],
-  ['config set --topic T retention.bytes=1', 0],
-  ['topic delete-records T --before end', 64],
+for (const [at, command] of [
+  'topic delete T',
+  'topic delete T --purge',
+  'topic restore T --replace',
+  'topic alter T -c retention.bytes=1',
+  'config set --topic T retention.bytes=1',
+  'topic delete-records T --before end',
 ].entries()) {
-  test(`${command} counts, asks in a terminal, and exits with ${scriptStatus} in a script`, async () => {
+  test(`${command} counts, asks in a terminal, and refuses in a script`, async () => {
     const words = command.replace('T', `t${at}`)
     await recreate(`t${at}`)
     const declined = await converse(words, () => 'n')
@@ -57,8 +57,8 @@ for (const [at, [command, scriptStatus]] of [
     assert.match(`${unnamed.status} ${unnamed.stderr}`, new RegExp(`^1 .*up to 7 records.*--allow-loss=t${at} `))
     const script = await cli.run(`${words} -o json`)
     assert.match(script.stderr, /up to 7 records/)
-    assert.equal(script.status, scriptStatus)
-    assert.equal((scriptStatus === 0 ? JSON.parse(script.stdout) : await cli.json(`${words} --yes --allow-loss=t${at}`)).loss.records, 7)
+    assert.equal(script.status, 64)
+    assert.equal((await cli.json(`${words} --allow-loss=t${at}`)).loss.records, 7)
   })
 }
 
@@ -83,13 +83,13 @@ test('a count that rises during the question is confirmed once more', async () =
   const { status, stderr } = await converse('topic delete busy', agreeLate, agreeLate)
   assert.match(stderr, /up to 1 record [^]*up to 2 records[^]*up to 3 records/)
   assert.equal(status, 0)
-  assert.equal((await cli.json('topic delete busy --purge')).loss.records, 3)
+  assert.equal((await cli.json('topic delete busy --purge --yes')).loss.records, 3)
 })
 
 test('a topic that is created again during the question keeps its records', async () => {
   await create('twice', 3)
   const { status, stderr } = await converse('topic delete-records twice --before end', async () => {
-    await cli.ok('topic delete twice')
+    await cli.ok('topic delete twice --yes')
     await create('twice', 5)
     return 'y'
   })

@@ -139,7 +139,7 @@ test('a restore continues once it has the documented ACLs', async () => {
 })
 
 test('a restore needs Alter on the cluster', async () => {
-  await cli.ok('topic delete damaged')
+  await cli.ok('topic delete damaged --yes')
   await cli.ok('acl create --deny-principal User:ANONYMOUS --cluster --operation Alter')
   await fails(`${restore} damaged --yes --allow-loss=incomplete:damaged`, 1, /create topic damaged.*authoriz/i)
 })

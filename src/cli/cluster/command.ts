@@ -126,7 +126,7 @@ export function yesOption(): Option {
 }
 
 /** For commands that call `confirmLoss` or `checkConsent`. The value is required, because an optional one would swallow an argument. */
-export function allowLossOption(description = 'stop if any other topic or queue would lose records'): Option {
+export function allowLossOption(description = 'let only these topics and queues lose records'): Option {
   return new Option('--allow-loss <name,…>', description).argParser((text, before: readonly string[] | undefined) => {
     // Commander takes the next word even if it is an option, such as --dry-run or -bhost:9092.
     if (text.startsWith('-')) throw new InvalidArgumentError('Expected names, such as --allow-loss=orders,payments.')

@@ -43,7 +43,6 @@ export async function confirmSettings(context: Context, resource: ResourceChange
     subject: settingSubject(resource),
     question,
     dryRun,
-    optional: true,
     onlyForLoss: true,
   })
 }

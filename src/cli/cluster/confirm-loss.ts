@@ -9,8 +9,8 @@ interface LossQuestion {
   readonly subject?: string | undefined
   readonly question: string
   readonly dryRun: boolean
-  /** Without a terminal, the command continues without `--yes`. Released commands that did so must keep doing it. */
-  readonly optional?: boolean
+  /** Without a terminal, the command needs no flag if it destroys no records. */
+  readonly optionalIfHarmless?: boolean
   /** The change is routine unless it destroys records. */
   readonly onlyForLoss?: boolean
   readonly preview?: readonly string[]
@@ -18,13 +18,14 @@ interface LossQuestion {
 
 /**
  * Prints the count to stderr, also with `--yes` and without a terminal, and asks. Returns the latest count, or throws if the user declines.
+ * Without a terminal, a loss needs `--yes`, or its name in `--allow-loss`.
  * Pass a function if producers can add records while the question is open. A higher count is then confirmed once more, but only once,
  * because a running producer raises it each time.
  */
 export async function confirmLoss(
   context: Context,
   count: RecordLoss | (() => Promise<RecordLoss>),
-  { subject, question, dryRun, optional = false, onlyForLoss = false, preview = [] }: LossQuestion,
+  { subject, question, dryRun, optionalIfHarmless = false, onlyForLoss = false, preview = [] }: LossQuestion,
 ): Promise<RecordLoss> {
   const recount = async (): Promise<RecordLoss> => {
     const loss = typeof count === 'function' ? await count() : count
@@ -36,7 +37,9 @@ export async function confirmLoss(
   const asks = !dryRun && context.asks
   if (asks) for (const line of preview) context.note(line)
   if (asks || dryRun || !isHarmless(first)) context.note(first.message)
-  if (!dryRun) await context.confirm(question, { optional })
+  // The count has already refused a loss that the given names do not cover.
+  const isNamed = (context.flags.allowLoss ?? []).length > 0
+  if (!dryRun) await context.confirm(question, { optional: isNamed || (optionalIfHarmless && isHarmless(first)) })
   if (!asks) return first
   const second = await recount()
   if (!exceeds(second, first)) return second

@@ -164,9 +164,7 @@ export async function remove(context: Context, ids: readonly string[], { topic =
   for (const groupId of groupIds) await deleteGroup(context.client, groupId, { validateOnly: true })
   for (const groupId of groupIds) await warnOfMoverGroup(context, groupId)
   if (!dryRun) {
-    await context.confirm(`Delete ${groupIds.length === 1 ? 'group' : 'groups'} ${groupIds.join(', ')} and the committed offsets?`, {
-      optional: true,
-    })
+    await context.confirm(`Delete ${groupIds.length === 1 ? 'group' : 'groups'} ${groupIds.join(', ')} and the committed offsets?`)
     for (const [at, groupId] of groupIds.entries()) {
       await deleteGroup(context.client, groupId).catch((error: unknown) => {
         if (at === 0 || !(error instanceof AdminError)) throw error
@@ -184,7 +182,7 @@ async function removeOffsets(context: Context, groupIds: readonly string[], topi
   const offsets = `the offsets of ${groupIds.join(', ')} in ${topics.join(', ')}`
   await deleteAll(true)
   if (!dryRun) {
-    await context.confirm(`Delete ${offsets}?`, { optional: true })
+    await context.confirm(`Delete ${offsets}?`)
     await deleteAll(false)
   }
   context.print({ groupIds, topics, isApplied: !dryRun }, () => [`${dryRun ? 'Would delete' : 'Deleted'} ${offsets}.`])

@@ -65,7 +65,7 @@ async function confirmUnkept(context: Context, name: string): Promise<RecordLoss
   const { link, topics } = selectLink(await read(context), name)
   const loss = unkeptLoss(link.keepsDeletedRecords ? topics : [])
   const question = `Delete the records of link ${name} that its source no longer has?`
-  return confirmLoss(context, loss, { question, dryRun: false, optional: true, onlyForLoss: true })
+  return confirmLoss(context, loss, { question, dryRun: false, onlyForLoss: true })
 }
 
 export async function list(context: Context): Promise<void> {

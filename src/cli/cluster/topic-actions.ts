@@ -201,7 +201,12 @@ async function removeAll(
     context.note(`Warning: ${SCHEMAS_TOPIC} stores the schema registry. Without it, consumers cannot decode records that have a schema id.`)
   const count = () => countTopicLoss(context.client, topics, { kept, effect: purge ? 'The purge permanently erases' : deletionEffect })
   const question = `Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`
-  let loss = await confirmLoss(context, count, { question, dryRun: flags.dryRun, optional: true, onlyForLoss: found.length === 0 })
+  let loss = await confirmLoss(context, count, {
+    question,
+    dryRun: flags.dryRun,
+    optionalIfHarmless: true,
+    onlyForLoss: found.length === 0,
+  })
   if (!flags.dryRun && found.length > 0) {
     for (const [at, topic] of topics.entries()) {
       await deleteTopic(context.client, topic, { purge }).catch((error: unknown) => {

@@ -54,7 +54,7 @@ async function confirmReplacement(context: Context, name: string, options: Repla
   const count = async () => counts.pop() ?? (await preview()).loss
   return {
     replacedId,
-    loss: await confirmLoss(context, count, { subject: target, question, dryRun: options.dryRun === true, optional: true }),
+    loss: await confirmLoss(context, count, { subject: target, question, dryRun: options.dryRun === true, optionalIfHarmless: true }),
   }
 }
 

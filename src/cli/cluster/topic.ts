@@ -56,7 +56,7 @@ export function addTopicCommands(program: Command, run: Run): void {
     .addOption(yesOption())
     .action((name: string, flags: AlterFlags, command: Command) => run(command, async (it) => (await actions()).alter(it, name, flags)))
 
-  clusterCommand(topic, 'delete', 'delete topics and their records; asks first in a terminal')
+  clusterCommand(topic, 'delete', 'delete topics and their records; asks first')
     .argument('<topic...>', 'names of the topics')
     .option('--purge', 'erase the files at once, so that the topics cannot be restored; also for topics that are already deleted')
     .option('--if-exists', 'skip topics that do not exist')

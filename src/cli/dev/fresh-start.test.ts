@@ -10,7 +10,7 @@ import { stampBatch } from '../../protocol/records/batch-header.ts'
 import { batchOf } from '../../sim/cluster-requests.ts'
 import { confirmFreshStart } from './fresh-start.ts'
 
-test('--fresh counts the longest replica of each partition, and asks only in a terminal', async (t) => {
+test('--fresh counts the longest replica of each partition, and needs a confirmation', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'odradek-fresh-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const confirm = async (reply: string | null, yes = false) => {
@@ -31,7 +31,8 @@ test('--fresh counts the longest replica of each partition, and asks only in a t
     writeFileSync(join(path, `${segmentName(10)}.log`), Buffer.concat([...content, Buffer.alloc(100)]))
   }
   const counted = '--fresh permanently deletes up to 6 records of topic t.\n'
-  assert.equal(await confirm(null), `0 ${counted}`)
+  assert.match(await confirm(null), /^64 .*6 records[^]*pass --yes/)
+  assert.equal(await confirm(null, true), `0 ${counted}`)
   assert.equal(await confirm('n\n', true), `0 ${counted}`)
   assert.match(await confirm('n\n'), /^1 .*6 records[^]*Not confirmed/)
 })

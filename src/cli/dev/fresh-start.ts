@@ -25,12 +25,12 @@ export async function confirmFreshStart(
   directory: string,
   flags: Pick<ClusterFlags, 'yes' | 'allowLoss'>,
 ): Promise<number> {
-  const loss = await countEarlierRun(directory)
-  if (isHarmless(loss)) return 0
+  if (isHarmless(await countEarlierRun(directory))) return 0
   // The cluster installs its own signal handlers afterwards. Until then, Ctrl-C ends the process.
   return runCommand({ ...terminal, onInterrupt: () => {} }, { output: 'table', timeout: 0, ...flags }, async (context) => {
     context.clusterName = () => Promise.resolve(null)
-    await confirmLoss(context, loss, { question: `Delete the data in ${directory}?`, dryRun: false, optional: true })
+    // Another `odradek dev` may still be writing there.
+    await confirmLoss(context, () => countEarlierRun(directory), { question: `Delete the data in ${directory}?`, dryRun: false })
   })
 }
 

@@ -49,11 +49,8 @@ export async function applyOnPods(context: Context, values: Resources, file: Res
     onChange: ({ action, kind, name, details }) => context.note([`${action}d ${kind} ${name}`, ...details].join('; ')),
   }
   const plan = await planResources(context.client, resources, options).catch(lineThrower(context))
-  const losses = namedLosses(plan.losses)
-  // A shorter retention in the value `topics` needs no opt-in.
-  const implied = losses.map((it) => it.subject).filter((name) => topics.some((it) => it.name === name))
-  const allowLoss = [...implied, ...(flags.allowLoss ?? [])]
-  checkConsent(context, losses, allowLoss)
+  const { allowLoss = [] } = flags
+  checkConsent(context, namedLosses(plan.losses), allowLoss)
   for (const warning of [...warningsOf(plan), ...Array.from(plan.losses.values(), (it) => it.message)]) context.note(`Warning: ${warning}`)
   for (const { name } of values.groups ?? [])
     for (const warning of storedAclWarnings((await aclsIfEnforced(context.client)) ?? [], name)) context.note(`Warning: ${warning}`)

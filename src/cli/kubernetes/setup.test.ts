@@ -71,7 +71,7 @@ test("a file's topic gets no replica on a removed pod, and a file that conflicts
   assert.deepEqual(await create(4, 5), [2, 2, 2, 0])
 })
 
-test('a file may lose records only of the named topics, and the values need no opt-in', async () => {
+test('a file and the values may lose records only of the named topics', async () => {
   const { world, apply } = await setUp([null, null, null])
   const topic = { name: 'orders', partitions: 3, replicationFactor: 1 }
   await apply({}, { topics: [topic] })
@@ -79,5 +79,7 @@ test('a file may lose records only of the named topics, and the values need no o
   const retaining = (ms: string) => ({ ...topic, config: new Map([['retention.ms', ms]]) })
   await assert.rejects(apply({}, { topics: [retaining('2000')] }, ['other']), { exitCode: 1, message: /unknown number.*add "orders"/ })
   await apply({}, { topics: [retaining('2000')] }, ['orders'])
-  await apply({ topics: [{ ...retaining('1000'), ifExists: 'set' }] }, {})
+  const values: Resources = { topics: [{ ...retaining('1000'), ifExists: 'set' }] }
+  await assert.rejects(apply(values, {}), { message: /add "orders" to the chart's value setupJob.allowLoss/ })
+  await apply(values, {}, ['orders'])
 })

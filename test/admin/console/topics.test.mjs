@@ -33,7 +33,7 @@ describe('the topic views', { skip: withoutChromium }, () => {
     await page.getByLabel('to confirm').fill('sales')
     await press('Restore topic')
     await page.getByRole('link', { name: 'sales-new' }).waitFor()
-    await cli.ok('topic delete sales sales-new --purge')
+    await cli.ok('topic delete sales sales-new --purge --yes')
   })
 
   test('a topic is created, altered and deleted, each time after a preview', async (t) => {

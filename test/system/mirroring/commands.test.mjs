@@ -105,7 +105,7 @@ test('changing a link needs Alter on the cluster', async () => {
 
 test('new topics, partitions, settings and ACLs follow', async () => {
   await createTopic(east.cluster, 'later')
-  await east.cli.ok('topic alter orders -p 2 -c retention.ms=987654321')
+  await east.cli.ok('topic alter orders -p 2 -c retention.ms=987654321 --yes')
   await east.cli.ok('acl create --allow-principal User:billing --topic orders --operation Read')
   await waitForEqualLogs(east, west, 'later', 'orders')
   await waitForOutput(west, 'topic describe orders', /987654321/)
@@ -129,13 +129,13 @@ test('a link counts the records that its source has deleted, and asks before it 
   const declined = await west.cli.run(words, { isTTY: true, input: 'n\n' })
   assert.match(declined.stderr, /deletes up to 2 records of topic later at present[^]*Not confirmed/)
   assert.deepEqual(await valuesOf(west, 'later'), [['a', 'b', 'c']])
-  assert.equal((await west.cli.json(words)).loss.records, 2)
+  assert.equal((await west.cli.json(`${words} --yes`)).loss.records, 2)
   await waitForOutput(west, 'consume later -e', /^c\n$/)
 })
 
 test('a deleted or re-created source topic fails, and its mirror keeps the data', async () => {
   await mirror(west, 'pause east')
-  await east.cli.ok('topic delete deleted recreated')
+  await east.cli.ok('topic delete deleted recreated --yes')
   await createTopic(east.cluster, 'recreated')
   for (const value of ['new', 'newer']) await write(east, 'recreated', value)
   await mirror(west, 'resume east')

@@ -111,7 +111,7 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
   /** The cleaner keeps a producer's last batch, even without records. It is stopped afterwards, so that the log stays the same. */
   async function compact() {
     const keyed = (key) => [{ key: Buffer.from(key), value: randomBytes(10) }]
-    await cli.ok('topic alter compacted --config min.compaction.lag.ms=0')
+    await cli.ok('topic alter compacted --config min.compaction.lag.ms=0 --yes')
     const anyNode = async () => cluster.node(kafka)
     const producer = await request(anyNode, 'initProducerId', 5, { transactionalId: null, transactionTimeoutMs: 0 })
     const header = { producerId: producer.producerId, producerEpoch: 0, baseSequence: 0 }

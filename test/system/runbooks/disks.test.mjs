@@ -60,7 +60,7 @@ runbook(
     await book.untilLogged(node, 'log-directory-full')
     await deployment.produce()
     assert.deepEqual((await deployment.untilProblem('disk-full')).nodes, [node.id])
-    await cli.ok(`config set --topic large ${book.quote('retention.bytes')}=1`)
+    await cli.ok(`config set --topic large ${book.quote('retention.bytes')}=1 --yes`)
     await book.untilLogged(node, 'log-directory-has-room')
     disks.empty(node.id)
   },

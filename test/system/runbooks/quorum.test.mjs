@@ -93,7 +93,7 @@ runbook('Nodes with empty disks', staticQuorum, async (book, deployment) => {
   const recovery = book.see('Metadata that went back in time')
   await recovery.run('recover metadata', { via: emptied[0], add: ['--yes'] })
   await recovery.run('health -b')
-  await recovery.run('config delete')
+  await recovery.run('config delete', { add: ['--yes'] })
 })
 
 runbook('A lost quorum', intactQuorum, async (book, deployment) => {
@@ -158,7 +158,7 @@ runbook('A lost quorum', intactQuorum, async (book, deployment) => {
   await book.untilLogged(lost, 'partition-unknown-after-recovery')
   await book.see('A deleted topic').run('restore orders', { values: { orders: 'late' } })
   assert.deepEqual(await deployment.read('late'), ['after-the-survivor'])
-  await book.see('Metadata that went back in time').run('config delete')
+  await book.see('Metadata that went back in time').run('config delete', { add: ['--yes'] })
   await book.untilHealthy()
 
   // The new voters carry the cluster without the survivor.

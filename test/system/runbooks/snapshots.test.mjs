@@ -97,7 +97,7 @@ async function recoverMetadata(book, deployment, restoreMetadata) {
   await book.run('odradek health', { status: 2 })
   await book.run('recover metadata', { add: ['--yes'] })
   await book.run('health -b')
-  await book.run('config delete')
+  await book.run('config delete', { add: ['--yes'] })
   assert.deepEqual(await deployment.read('newer'), ['after the backup'])
 }
 

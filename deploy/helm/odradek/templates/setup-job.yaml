@@ -18,12 +18,10 @@ metadata:
   {{- include "odradek.metadata" (list . (.Values.setupJob).annotations) | nindent 2 }}
 spec:
   backoffLimit: 10
-  {{- if .Values.resourcesFile }}
-  # Another attempt would refuse the file again.
+  # Another attempt would refuse the same file or loss again.
   podFailurePolicy:
     rules:
       - { action: FailJob, onExitCodes: { containerName: setup, operator: In, values: [64] } }
-  {{- end }}
   template:
     {{- $pod | nindent 4 }}
 {{- end }}
