@@ -120,10 +120,11 @@ function checkStorage(run: Run, result: Result, before: readonly File[], exempt:
   }
   if (result.file.keyId !== undefined) {
     assert.ok(run.passphrase !== undefined, 'a key has a passphrase')
-    assert.ok(run.encrypts ?? isEncrypted, 'nothing is encrypted unasked')
+    assert.notEqual(run.encrypts, false)
     return
   }
   assert.notEqual(run.encrypts, true)
+  assert.ok(run.passphrase === undefined || run.encrypts === false, 'a passphrase encrypts the records')
   if (!isEncrypted) return
   assert.ok(result.warns, 'readable records in an encrypted location cause a warning')
   assert.ok(run.encrypts === false || (run.passphrase === undefined && exempt.has(run.series)), 'and were asked for')
@@ -189,13 +190,18 @@ function resultsOf(runs: readonly Partial<Run>[], location = new Location()): st
   })
 }
 
-const first = { passphrase: 'one', encrypts: true }
+const first = { passphrase: 'one' }
 const change = { passphrase: 'two', isNewPassphrase: true }
 
 test('an exempted series runs without a passphrase, until a run has one', () => {
   const runs = [first, { encrypts: false }, {}, { series: 'b' }, { passphrase: 'one' }, { passphrase: 'one' }, {}]
   const refused = 'location-needs-passphrase'
   assert.deepEqual(resultsOf(runs), ['key 001', 'plain!', 'plain!', refused, 'key 001!', 'key 001', refused])
+})
+
+test('a passphrase encrypts a new location, and warns once in a series that was plain', () => {
+  assert.deepEqual(resultsOf([first, first]), ['key 001', 'key 001'])
+  assert.deepEqual(resultsOf([{}, { ...first, encrypts: false }, first, first]), ['plain', 'plain', 'key 003!', 'key 003'])
 })
 
 test('a new series takes the key of the location without a warning', () => {
@@ -211,12 +217,13 @@ test('an exemption outlasts the last encrypted backup, but --no-encrypt in a pla
 })
 
 test('a passphrase that encrypts only users is checked against the last three backups of the series', () => {
-  const lastOf = (between: readonly Partial<Run>[], run: Partial<Run>) => resultsOf([{ passphrase: 'one' }, ...between, run]).at(-1)
+  const usersOnly = { passphrase: 'one', encrypts: false }
+  const lastOf = (between: readonly Partial<Run>[], run: Partial<Run>) => resultsOf([usersOnly, ...between, run]).at(-1)
   assert.equal(lastOf([{}, {}], { passphrase: 'two' }), 'wrong-passphrase')
-  assert.equal(lastOf([{}, {}], { passphrase: 'two', encrypts: true }), 'wrong-passphrase')
-  assert.equal(lastOf([{}, {}, {}], { passphrase: 'two' }), 'plain')
-  assert.equal(lastOf([], { ...change, encrypts: true, oldPassphrase: 'one' }), 'key 002')
-  assert.equal(lastOf([], first), 'key 002')
+  assert.equal(lastOf([{}, {}], { passphrase: 'two', encrypts: false }), 'wrong-passphrase')
+  assert.equal(lastOf([{}, {}, {}], { passphrase: 'two', encrypts: false }), 'plain')
+  assert.equal(lastOf([], { ...change, oldPassphrase: 'one' }), 'key 002!')
+  assert.equal(lastOf([], first), 'key 002!')
   assert.equal(resultsOf([first, { series: 'b', passphrase: 'two', encrypts: false }]).at(-1), 'plain!')
 })
 
@@ -263,7 +270,8 @@ test('the assertion refuses readable records that nobody has asked for', () => {
       assertMayBePlain({ headers: [keyed, exempt], encrypts: undefined, hasPassphrase: false, ...fields }, { kind })
     check({})
     assert.throws(() => check({ encrypts: true }), /--encrypt/)
-    assert.throws(() => check({ hasPassphrase: true }), /follows no exemption/)
+    assert.throws(() => check({ hasPassphrase: true }), /only with --no-encrypt/)
+    assert.throws(() => check({ headers: [], hasPassphrase: true }), /only with --no-encrypt/)
     assert.throws(() => check({ headers: [keyed, { ...exempt, isOwn: false }] }), /only an exempted series/)
   }
 })

@@ -1,12 +1,13 @@
 // Decides whether a backup run encrypts its records, and with which key (decision 0174). Pure.
 //
-// Promise: a run stores readable records in an encrypted location only if --no-encrypt asked for that, in this run or, for runs without a
-// passphrase, earlier in its series. The run's passphrase opens the key that it uses, and a passphrase that does not open the previous backup
-// is refused without --new-passphrase. This holds through interrupted runs, several series in one location, and the plain backups of 0.6.0.
+// Promise: a run with a passphrase stores readable records only with --no-encrypt. A run without one stores them in an encrypted location only
+// if --no-encrypt asked for that, in this run or earlier in its series. The run's passphrase opens the key that it uses, and a passphrase that
+// does not open the previous backup is refused without --new-passphrase. This holds through interrupted runs, several series in one location,
+// and the plain backups of 0.6.0.
 //
 // Beyond the promise:
 // - Headers are not authenticated. A forged one can make a run without a passphrase store readable records, but only by denying every key or
-//   by claiming the exemption, of which each run warns. Without --no-encrypt, a run with a passphrase encrypts while any header shows a key.
+//   by claiming the exemption, of which each run warns.
 // - If every manifest with a key is corrupt or of a newer format, no passphrase can be checked. The run warns of each, and creates a key.
 //   If a manifest may become readable again, passphrase.ts refuses the run instead.
 //
@@ -42,13 +43,13 @@ export interface StorageFacts {
 
 /** `encryptedId` is the newest file with a key, which makes the location an encrypted one. */
 export type Storage =
-  /** Nothing in the location is encrypted, and nobody asks for it. */
+  /** No records in the location are encrypted, and the run has no passphrase or has --no-encrypt. */
   | { readonly kind: 'plain-location' }
   /** --no-encrypt has exempted the series from the location's encryption. The run warns. */
   | { readonly kind: 'plain-by-choice' }
   | { readonly kind: 'encrypted' }
-  /** The series was plain, and the location's encryption now extends to it. The run warns. */
-  | { readonly kind: 'newly-encrypted'; readonly encryptedId: string }
+  /** The series' previous backup has readable records. The run warns, because it copies them again and leaves the readable ones. */
+  | { readonly kind: 'newly-encrypted' }
   /** Refused: --encrypt has no passphrase. */
   | { readonly kind: 'flag-needs-passphrase' }
   /** Refused: the location is encrypted, and the run has no passphrase. */
@@ -61,24 +62,25 @@ export function chooseStorage(facts: StorageFacts): Storage {
 }
 
 function storageOf({ headers, encrypts, hasPassphrase }: StorageFacts): Storage {
-  if (encrypts === true) return { kind: hasPassphrase ? 'encrypted' : 'flag-needs-passphrase' }
   const previous = ownBackups(headers).at(-1)
-  const isExempt = previous?.isPlainByChoice === true
-  const encryptedId = withKeys(headers).at(-1)?.id
+  if (hasPassphrase && encrypts !== false) {
+    const wasPlain = previous !== undefined && previous.keyId === undefined
+    return { kind: wasPlain ? 'newly-encrypted' : 'encrypted' }
+  }
+  if (encrypts === true) return { kind: 'flag-needs-passphrase' }
   // The exemption outlasts the last encrypted backup, so that the series' timer still runs when another series encrypts again.
-  if (encryptedId === undefined) return { kind: isExempt ? 'plain-by-choice' : 'plain-location' }
-  if (encrypts === false) return { kind: 'plain-by-choice' }
-  // The exemption is not authenticated, so only a run that cannot encrypt follows it.
-  if (!hasPassphrase) return isExempt ? { kind: 'plain-by-choice' } : { kind: 'location-needs-passphrase', encryptedId }
-  const wasPlain = previous !== undefined && previous.keyId === undefined
-  return wasPlain ? { kind: 'newly-encrypted', encryptedId } : { kind: 'encrypted' }
+  if (previous?.isPlainByChoice === true) return { kind: 'plain-by-choice' }
+  const encryptedId = withKeys(headers).at(-1)?.id
+  if (encryptedId === undefined) return { kind: 'plain-location' }
+  return encrypts === false ? { kind: 'plain-by-choice' } : { kind: 'location-needs-passphrase', encryptedId }
 }
 
 export function assertMayBePlain({ headers, encrypts, hasPassphrase }: StorageFacts, storage: Storage): void {
   if (storage.kind !== 'plain-location' && storage.kind !== 'plain-by-choice') return
   assert(encrypts !== true, 'a run with --encrypt stores no readable records')
-  if (encrypts === false || headers.every((it) => it.keyId === undefined)) return
-  assert(!hasPassphrase, 'a run that can encrypt follows no exemption')
+  if (encrypts === false) return
+  assert(!hasPassphrase, 'a run with a passphrase stores readable records only with --no-encrypt')
+  if (headers.every((it) => it.keyId === undefined)) return
   const isExempted = headers.some((it) => it.isOwn && it.isPlainByChoice === true)
   assert(isExempted, 'only an exempted series stays plain in an encrypted location')
 }

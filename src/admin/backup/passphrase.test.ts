@@ -15,7 +15,7 @@ import { BackupRun } from './run.ts'
 import { noSettings } from './settings-format.ts'
 import { verifyBackups } from './verify.ts'
 
-const encrypted = { passphrase: 'first', encrypts: true }
+const encrypted = { passphrase: 'first' }
 const countOf = ({ topics }: Manifest): number => [...objectsOf(topics)].length
 
 test('encrypted records are unreadable in the store, and a change is detected despite a matching checksum', async () => {
@@ -67,7 +67,20 @@ test('a passphrase that encrypts only users is checked too, also after a backup 
   await at.run(run.finish({ cutAt: at.clock.wall(), copiedBytes: 0, topics, groupOffsets: [], settings, omissions: [] }))
   await at.backUp()
   await assert.rejects(at.backUp({ passphrase: 'second' }), /does not open the previous backup/)
-  assert.equal(countOf(await at.backUp({ passphrase: 'first' })), 3)
+  assert.equal(countOf(await at.backUp({ passphrase: 'first', encrypts: false })), 3)
+})
+
+test('a passphrase encrypts a series that was plain with a full copy, and its earlier backups still open', async () => {
+  const at = new Location()
+  const plain = await at.backUp({ ...encrypted, encrypts: false })
+  const warnings: string[] = []
+  const options = { ...encrypted, onWarning: (it: string) => void warnings.push(it) }
+  assert.deepEqual([countOf(await at.backUp(options)), countOf(await at.backUp(options))], [1, 2])
+  assert.equal(warnings.length, 1)
+  assert.match(warnings.join(), /Earlier backups stay readable until you prune them/)
+  const [object] = objectsOf(plain.topics)
+  assert.ok(object)
+  assert.equal(String(await at.run(new Repository(at.store, at.deps, cipherOf(plain, 'first')).readObject(object))), `${plain.id} from 0`)
 })
 
 const replace = (at: Location, id: string, bytes: Buffer) => at.bucket.objects.set(catalogKey(id, 'manifest'), { bytes, modifiedAt: 0 })
@@ -180,7 +193,7 @@ test('a run with the passphrase encrypts, whatever the headers of later plain ba
     }
     const warnings: string[] = []
     assert.deepEqual((await at.backUp({ passphrase: 'first', onWarning: (it) => warnings.push(it) })).encryption, first.encryption)
-    assert.match(warnings.join(), /To keep it plain, pass --no-encrypt/)
+    assert.match(warnings.join(), /The previous backup is not encrypted/)
   }
 })
 

@@ -22,9 +22,9 @@ import { isWorse, readBackups, type Series, seriesOf } from './series.ts'
 import { readSummaries, type UnreadableBackup } from './summaries.ts'
 
 export interface PassphraseOptions {
-  /** Encrypts the users' credentials, which are left out without it. */
+  /** Encrypts the records, and the users' credentials, which are left out without it. */
   readonly passphrase?: string | undefined
-  /** Encrypts the records too, which is the default in an encrypted location. After false, the series may run without a passphrase. */
+  /** False leaves the records readable, and the series may then run without a passphrase. True demands a passphrase. */
   readonly encrypts?: boolean | undefined
   /** Accepts a passphrase that does not open the previous backup. */
   readonly isNewPassphrase?: boolean | undefined
@@ -59,13 +59,13 @@ export async function chooseKeys(
     case 'plain-location':
       return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: false }
     case 'plain-by-choice':
-      onWarning?.('This series stores readable records, because a run had --no-encrypt. Pass --encrypt to end that.')
+      onWarning?.('This series stores readable records, because a run had --no-encrypt. To end that, pass --passphrase-file without --no-encrypt.')
       return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: true }
     case 'encrypted':
       return encryptingKeys(repository, headers, unreadable, passphrase, options)
     case 'newly-encrypted':
       onWarning?.(
-        `The location is encrypted (backup ${storage.encryptedId}), so this series now needs its key. To keep it plain, pass --no-encrypt.`,
+        'The previous backup is not encrypted, so this run copies all records again. Earlier backups stay readable until you prune them.',
       )
       return encryptingKeys(repository, headers, unreadable, passphrase, options)
     case 'flag-needs-passphrase':

@@ -385,12 +385,12 @@ export async function openLocation(repository: Repository, options: RunOptions) 
     ...unreadable,
   ])
   const newest = unreadable.at(-1)?.id
-  const mayHideKey = newest !== undefined && (passphrase ? backups.every((it) => it.id < newest) : backups.length === 0)
+  const mayHideKey = newest !== undefined && backups.length === 0
   if (mayHideKey && cipher === null && encrypts === undefined && !(await hasOnlyPlainObjects(repository)))
     throw new AdminError(
       'INVALID_ARGUMENT',
       `The newest backup, ${newest}, is unreadable, and its records may be encrypted. ` +
-        'Run this command once with --encrypt, or with --no-encrypt to store readable records.',
+        'Pass --passphrase-file, or pass --no-encrypt once to store readable records.',
     )
   repository.cipher = cipher
   return { catalog, backups, checkpoints, ...keys }

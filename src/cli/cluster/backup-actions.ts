@@ -113,6 +113,7 @@ export async function create(context: Context, patterns: readonly string[], flag
     context.print({ ...backup, location: store.url, isRecorded: unrecorded === null }, () => [
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
+      backup.keyId === undefined ? 'Its records are not encrypted.' : 'Its records are encrypted. Names, settings and offsets are not.',
     ])
     for (const note of selectionNotes(flags, backup)) context.note(note)
     return { ...backup, isIncomplete }

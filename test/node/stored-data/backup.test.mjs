@@ -128,7 +128,8 @@ for (const [format, stored] of Object.entries(fixtures)) {
       assert.deepEqual((await world.run(runBackupRestore(admin, store, later, {}), 60_000)).failed, [])
       return world.run(read(name))
     }
-    const { id } = await next('third', { passphrase })
+    // The records of format 1 are plain, and only a plain run can reuse them.
+    const { id } = await next('third', { passphrase, ...(format === '1' && { encrypts: false }) })
     assert.deepEqual(await restore('continued', passphrase), [...notes, 'third'])
     if (format === '1') return
     assert.deepEqual((await world.run(verifyBackups(store, admin, { passphrase }))).authenticated, hasMacs ? [...stored.ids, id] : [id])

@@ -21,7 +21,7 @@ test('encrypted records stay unreadable through packing and merging, and only th
   await createTopic(world, 't', 1)
   await createTopic(world, 'other', 1)
   const values = Array.from({ length: 6 }, (_, run) => `secret-${run}`)
-  const options = { passphrase: 'right', encrypts: true }
+  const options = { passphrase: 'right' }
   let objectCount = 0
   for (const value of values) {
     for (const topic of ['t', 'other']) await produceRaw(world, 1, { topic, partition: 0 }, batchOf(value))
@@ -59,7 +59,7 @@ test('a plain location gives no warning about authentication, and goes on after 
   assert.deepEqual(plan.warnings, [])
   await world.run(store.put(catalogKey(id, 'manifest'), Buffer.from('damaged')))
   assert.equal((await world.run(createBackup(admin, store))).objectCount, 1)
-  const encrypted = await world.run(createBackup(admin, store, { passphrase: 'right', encrypts: true }))
+  const encrypted = await world.run(createBackup(admin, store, { passphrase: 'right' }))
   await world.run(store.put(catalogKey(encrypted.id, 'manifest'), Buffer.from('damaged')))
-  await assert.rejects(world.run(createBackup(admin, store, { passphrase: 'right' })), /may be encrypted/)
+  assert.notEqual((await world.run(createBackup(admin, store, { passphrase: 'right' }))).keyId, undefined)
 })
