@@ -117,6 +117,25 @@ tests:
               summary: n1 cannot be scraped
               runbook: docs/operations/alerts.md#kafkabrokerdown
 
+  - name: KafkaMetricsLoginMissing ignores a broker that starts, and a controller
+    interval: 1m
+    input_series:
+      - series: 'odradek_metrics_withheld_series{job="odradek",instance="n1"}'
+        values: 40x20
+      - series: 'odradek_metrics_withheld_series{job="odradek",instance="starting"}'
+        values: 40x3 stale
+      - series: 'odradek_metrics_withheld_series{job="odradek",instance="controller"}'
+        values: 0x20
+    alert_rule_test:
+      - { eval_time: 10m, alertname: KafkaMetricsLoginMissing, exp_alerts: [] }
+      - eval_time: 18m
+        alertname: KafkaMetricsLoginMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 withholds the metrics of topics and groups, so their alerts cannot fire
+              runbook: docs/operations/alerts.md#kafkametricsloginmissing
+
   - name: KafkaBrokerFenced tolerates a restart
     interval: 1m
     input_series:

@@ -130,6 +130,7 @@ export function buildServerConfig(
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
     schemaRegistryListener: parseHostPort(values.text('odradek.schema.registry.listener') ?? '') ?? null,
+    metricsPasswordDigests: values.list('odradek.metrics.password.sha256').map((it) => it.toLowerCase()),
     httpSslEnable: values.boolean('odradek.http.ssl.enable'),
     remoteStorage: objectStoreSettings(values.layer),
     schemaRegistrySecurityListenerName: values.text('odradek.schema.registry.security.listener.name')?.toUpperCase() ?? null,

@@ -37,6 +37,16 @@ function signOnConfigOf(values: ServerValues): SignOnConfig | null {
   }
 }
 
+/** Whether the node has an authorizer, or a broker listener that asks for a login or a certificate. */
+export function restrictsClients(config: ServerConfig): boolean {
+  const brokerListeners = config.listeners.filter((it) => !config.controllerListenerNames.includes(it.name))
+  return hasAuthorizer(config) || brokerListeners.some((it) => usesSasl(it.protocol) || clientAuthOf(config, it) !== 'none')
+}
+
+function clientAuthOf(config: ServerConfig, listener: ListenerAddress): TlsSettings['clientAuth'] {
+  return tlsSettingsOf(config.staticConfig, listener)?.clientAuth ?? 'none'
+}
+
 /**
  * The Kafka listener through which the console acts, or the reason why none is safe. If any broker listener restricts its clients, only a
  * SASL listener will do: another one would give console users the rights of ANONYMOUS, which an open inter-broker listener often has in full.
@@ -44,10 +54,8 @@ function signOnConfigOf(values: ServerValues): SignOnConfig | null {
 export function consoleListenerOf(config: ServerConfig): Outcome<ListenerAddress> {
   if (!config.processRoles.includes('broker')) return { problem: 'This node is only a controller. Open the console of a broker.' }
   const all = config.listeners.filter((it) => config.advertisedListeners.some(({ name }) => name === it.name))
-  const brokerListeners = config.listeners.filter((it) => !config.controllerListenerNames.includes(it.name))
-  const clientAuthOf = (it: ListenerAddress) => tlsSettingsOf(config.staticConfig, it)?.clientAuth ?? 'none'
-  const isRestricted = hasAuthorizer(config) || brokerListeners.some((it) => usesSasl(it.protocol) || clientAuthOf(it) !== 'none')
-  const usable = isRestricted ? all.filter((it) => usesSasl(it.protocol) && clientAuthOf(it) !== 'required') : all
+  const isRestricted = restrictsClients(config)
+  const usable = isRestricted ? all.filter((it) => usesSasl(it.protocol) && clientAuthOf(config, it) !== 'required') : all
   const { listenerName } = config.console
   // Users have their credentials on a client listener. Without users, the inter-broker listener is the one that this node surely reaches.
   const preferred = usable.find((it) => (it.name === config.interBrokerListenerName) !== isRestricted) ?? usable[0]

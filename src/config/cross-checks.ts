@@ -20,6 +20,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkHttpListener(values, report, 'odradek.http.listener', 9644)
   checkHttpListener(values, report, 'odradek.schema.registry.listener', 8081, [values.text('odradek.http.listener') ?? ''])
   checkRegistrySecurity(values, report)
+  checkMetricsPasswords(values, report)
   for (const { name, message } of objectStoreProblems(values.layer)) report(name, message)
   nodeRegistrySettings(values.layer, report)
   checkGroups(values, report)
@@ -77,6 +78,13 @@ function checkHttpListener(
     if (other !== undefined && other.port !== 0 && other.port === address.port && overlaps(other.host))
       report(name, `has the same port as the listener ${listener}; choose another port`)
   }
+}
+
+/** The message omits the value, which may be the password itself. */
+function checkMetricsPasswords(values: ServerValues, report: ReportProblem): void {
+  const name = 'odradek.metrics.password.sha256'
+  if (!values.list(name).every((it) => /^[\da-f]{64}$/i.test(it)))
+    report(name, 'must list SHA-256 digests of 64 hexadecimal digits; compute one with: printf %s "$PASSWORD" | sha256sum')
 }
 
 function checkRegistrySecurity(values: ServerValues, report: ReportProblem): void {

@@ -179,6 +179,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null if the broker has no built-in schema registry. */
   readonly schemaRegistryListener: HostPort | null
   readonly httpSslEnable: boolean
+  /** SHA-256 digests in lower-case hex. */
+  readonly metricsPasswordDigests: readonly string[]
   /** Null without `odradek.remote.storage.url`. */
   readonly remoteStorage: ObjectStoreSettings | null
   readonly mirrorCredentialsDir: string | null

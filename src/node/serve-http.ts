@@ -2,6 +2,7 @@ import { addressOf } from '../base/address.ts'
 import { httpsSettingsOf } from '../config/console-configs.ts'
 import type { HostPort } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { MetricsAccess } from '../admin/http/access/metrics-access.ts'
 import type { ConsoleNode } from '../admin/http/api/context.ts'
 import { isConsoleRequest } from '../admin/http/console-paths.ts'
 import { HttpListener, type HttpListenerDeps, type Respond } from '../admin/http/listener.ts'
@@ -22,11 +23,17 @@ export async function serveHttp(
   node: ServedNode & ConsoleNode,
   mayFallBack: boolean,
 ): Promise<number> {
+  const { config, ports } = node
   let monitoring: Respond | null = null
   let consoleApp: Promise<Respond> | null = null
-  const listener = new HttpListener({ ...deps, pathPrefix: node.config.console.pathPrefix }, async (request, bindings) => {
-    if (!node.config.console.isEnabled || !isConsoleRequest(request)) {
-      monitoring ??= routes(node, deps.log, node.config.console.publicHosts).fetch
+  const listener = new HttpListener({ ...deps, pathPrefix: config.console.pathPrefix }, async (request, bindings) => {
+    if (!config.console.isEnabled || !isConsoleRequest(request)) {
+      monitoring ??= routes(
+        node,
+        deps.log,
+        config.console.publicHosts,
+        new MetricsAccess({ config, ports, broker: () => node.broker }),
+      ).fetch
       return monitoring(request, bindings)
     }
     consoleApp ??= loadConsole(node)

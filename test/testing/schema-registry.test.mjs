@@ -13,15 +13,22 @@ const registry = registryAt(cluster.schemaRegistryUrl)
 const withHeaders = (headers) => registryAt(cluster.schemaRegistryUrl, { headers })
 
 describe('HTTP', () => {
-  test("any host name and Confluent's media types are accepted", async () => {
+  test("Confluent's media types are accepted", async () => {
     for (const type of ['application/json', 'application/vnd.schemaregistry+json', 'application/vnd.schemaregistry.v1+json']) {
       const { status, headers } = await withHeaders({
-        host: 'registry:8081',
+        host: 'localhost:8081',
         'content-type': `${type}; charset=utf-8`,
         accept: type,
       }).register('a')
       assert.deepEqual([status, headers['content-type']], [200, type])
     }
+  })
+
+  test('a foreign host name reads nothing', async () => {
+    await registry.register('payroll')
+    const { status, body } = await withHeaders({ host: 'page.example:8081' }).get('/schemas')
+    assert.deepEqual([status, body.error_code], [403, 403])
+    assert.match(body.message, /page\.example.*odradek\.console\.allowed\.hosts/)
   })
 
   test("web pages, forms and large bodies are refused in Confluent's format", async () => {

@@ -115,6 +115,8 @@ spec:
               value: "PLAINTEXT://:9092,CONTROLLER://:9093"
             - name: KAFKA_LOG_DIRS
               value: "/var/lib/kafka/data/log"
+            - name: KAFKA_ODRADEK_CONSOLE_ALLOWED_HOSTS
+              value: "odradek,odradek.$(POD_NAMESPACE),odradek.$(POD_NAMESPACE).svc,odradek.$(POD_NAMESPACE).svc.cluster.local,odradek-headless,odradek-headless.$(POD_NAMESPACE),odradek-headless.$(POD_NAMESPACE).svc,odradek-headless.$(POD_NAMESPACE).svc.cluster.local,$(POD_NAME).odradek-headless,$(POD_NAME).odradek-headless.$(POD_NAMESPACE),$(POD_NAME).odradek-headless.$(POD_NAMESPACE).svc,$(POD_NAME).odradek-headless.$(POD_NAMESPACE).svc.cluster.local"
             - name: KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS
               value: "900000"
             - name: KAFKA_PROCESS_ROLES

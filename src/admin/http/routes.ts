@@ -1,7 +1,9 @@
+import type { HttpBindings } from '@hono/node-server'
 import type { Context, Hono } from 'hono'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import type { Log } from '../../base/ports.ts'
 import type { ScrapeOptions } from '../../base/metrics/writer.ts'
+import type { MetricsAccess } from './access/metrics-access.ts'
 import { type HealthCheck, healthChecks, type Reason } from './health.ts'
 
 const hono = lazyPackage<{ readonly Hono: typeof Hono }>('hono')
@@ -14,30 +16,41 @@ export interface ServedNode {
   check(check: HealthCheck): Promise<readonly Reason[]>
 }
 
+interface MonitoringEnv {
+  readonly Bindings: HttpBindings
+}
+
 /**
- * The routes of a node. They only read, and need no authentication. Metrics and the reasons of a check name topics and groups, so a request
- * for one of `publicHosts` gets neither.
+ * The routes of a node, which only read. Metrics and the reasons of a check can name topics and groups, so a request for one of `publicHosts`
+ * gets neither. A probe gets the status of a check under any host name, and without a login.
  */
-export function routes(node: ServedNode, log: Log, publicHosts: readonly string[]): Hono {
+export function routes(node: ServedNode, log: Log, publicHosts: readonly string[], access: MetricsAccess): Hono<MonitoringEnv> {
   const publicNames = new Set(publicHosts.map(hostNameOf))
   // A proxy may route by the name in an absolute request target, and forward any Host, so the value of X-Forwarded-Host proves nothing.
   // The sidecars of a mesh do not add that header. A match only withholds data, so a forged header gains nothing.
   const isPublic = ({ req }: Context): boolean =>
     publicNames.size > 0 && (req.header('x-forwarded-host') !== undefined || publicNames.has(hostNameOf(req.header('host') ?? '')))
-  const app = new (hono().Hono)()
+  const app = new (hono().Hono)<MonitoringEnv>()
   app.use(async (c, next) => {
     c.header('Cache-Control', 'no-store')
     c.header('X-Content-Type-Options', 'nosniff')
     await next()
   })
-  const scrape = async (c: Context, options: ScrapeOptions): Promise<Response> => {
+  const scrape = async (c: Context<MonitoringEnv>, options: ScrapeOptions): Promise<Response> => {
     if (isPublic(c))
       return c.json(
         { error: "Metrics are not served under a public host name, or with X-Forwarded-Host. Use the node's own address." },
         404,
       )
+    const admission = await access.admit(c.req.raw, c.env.incoming.socket)
+    if (admission.kind === 'refused') {
+      // A Basic challenge would open the browser's own login dialog, whose credentials would then log it in to the console too.
+      if (admission.status === 401) c.header('WWW-Authenticate', 'Bearer realm="odradek"')
+      return c.json({ error: admission.reason }, admission.status)
+    }
     try {
-      return c.body(await node.scrape(options), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
+      const text = await node.scrape({ ...options, withholdsNames: admission.withholdsNames })
+      return c.body(text, 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       return c.json({ error: error.message }, 400)
@@ -49,7 +62,8 @@ export function routes(node: ServedNode, log: Log, publicHosts: readonly string[
     app.get(`/health/${check}`, async (c) => {
       const reasons = await node.check(check)
       if (reasons.length === 0) return c.json({ status: 'ok', reasons })
-      return c.json({ status: 'failing', reasons: isPublic(c) ? [] : reasons }, 503)
+      const showsReasons = !isPublic(c) && access.hosts.accepts(c.req.raw)
+      return c.json({ status: 'failing', reasons: showsReasons ? reasons : [] }, 503)
     })
   }
   const paths = app.routes.filter((it) => it.method === 'GET').map((it) => it.path)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { catalogue } from './catalogue.ts'
 import { counter, gauge, quantiles } from './family.ts'
-import { labels, MetricWriter, type ScrapeOptions, seriesPerFamilyMax } from './writer.ts'
+import { labels, MetricWriter, nameLabels, type ScrapeOptions, seriesPerFamilyMax } from './writer.ts'
 
 const bytes = counter('bytes_total', 'Bytes.', ['topic'])
 const size = gauge('size', 'Size.')
@@ -62,4 +62,23 @@ test('the catalogue has valid and unique names, and help texts that need no esca
     assert.match(name, /^(kafka|odradek)_\w+$/)
     assert.match(help, /^[^\\\n|]+$/)
   }
+})
+
+test('without a login, series with names are withheld and counted, and totals stay', () => {
+  const expected = ['bytes_total 3', 'size 5', 'odradek_metrics_withheld_series 3']
+  for (const detailed of [false, true]) assert.deepEqual(withTopics(3, { withholdsNames: true, detailed }), expected)
+
+  const writer = new MetricWriter({ withholdsNames: true })
+  for (const name of nameLabels) writer.add(size, 1, labels({ link: 'east', [name]: '"hidden' }))
+  writer.addTotal(size, 1, labels({ group: 'hidden' }))
+  writer.add(size, 2, labels({ selection: '', dir: '/a,topic="b' }))
+  assert.deepEqual(samplesOf(writer), ['size{selection="",dir="/a,topic=\\"b"} 2', 'odradek_metrics_withheld_series 5'])
+})
+
+test('each label is known either to hold names of topics and groups, or not to', () => {
+  const harmless = `ackType backup_location broker cause clientId clientSoftwareName clientSoftwareVersion current_state delayedOperation dir
+    error family link listener name networkProcessor outcome owner partition problem protocol quantile reason request result scope state
+    store subject task version`
+  const used = catalogue.flatMap((it) => it.families).flatMap((it) => it.labels)
+  assert.deepEqual(new Set(used), new Set([...nameLabels, ...harmless.split(/\s+/)]))
 })

@@ -10,7 +10,14 @@ export interface ScrapeOptions {
   readonly detailed?: boolean
   /** Restricts the scrape to these family names. Absent or empty selects all. */
   readonly families?: readonly string[]
+  /** Leaves out each series that has a value for one of `nameLabels`. Removing only the label would create duplicate series. */
+  readonly withholdsNames?: boolean
 }
+
+/** The labels that hold names of topics or groups. */
+export const nameLabels: readonly string[] = ['topic', 'group', 'consumergroup', 'selection']
+/** A value cannot imitate a pair, because its quotes are escaped. */
+const namePair = new RegExp(`(?:^|,)(?:${nameLabels.join('|')})="[^"]`)
 
 declare const labelsBrand: unique symbol
 /** Escaped label pairs. Create them once for all the families of a partition or topic. */
@@ -46,8 +53,11 @@ export class MetricWriter {
   private readonly seriesMax: number
   private readonly selected: ReadonlySet<string> | null
   private readonly texts = new Map<MetricFamily, FamilyText>()
+  private readonly withholdsNames: boolean
+  private withheldCount = 0
 
-  constructor({ detailed = false, families = [] }: ScrapeOptions = {}) {
+  constructor({ detailed = false, families = [], withholdsNames = false }: ScrapeOptions = {}) {
+    this.withholdsNames = withholdsNames
     this.seriesMax = detailed ? Infinity : seriesPerFamilyMax
     this.selected = families.length === 0 ? null : new Set(families)
   }
@@ -58,7 +68,7 @@ export class MetricWriter {
   }
 
   add(family: MetricFamily, value: number, pairs = noLabels): void {
-    if (!this.wants(family)) return
+    if (!this.wants(family) || this.maybeWithhold(pairs)) return
     const text = this.textOf(family)
     text.seriesCount += 1
     text.series = text.seriesCount > this.seriesMax ? '' : text.series + line(family, value, pairs)
@@ -66,7 +76,7 @@ export class MetricWriter {
 
   /** Adds a series that the guard never removes: the broker's total in a family that also has a series per topic. */
   addTotal(family: MetricFamily, value: number, pairs = noLabels): void {
-    if (this.wants(family)) this.textOf(family).totals += line(family, value, pairs)
+    if (this.wants(family) && !this.maybeWithhold(pairs)) this.textOf(family).totals += line(family, value, pairs)
   }
 
   addDistribution(families: QuantileFamilies, { count, values }: Distribution, pairs = noLabels): void {
@@ -85,7 +95,15 @@ export class MetricWriter {
       if (seriesCount > this.seriesMax) omitted += line(scrapeFamilies.omittedSeries, seriesCount, labels({ family: family.name }))
       if (totals !== '' || series !== '') response += header(family) + totals + series
     }
+    const { withheldSeries } = scrapeFamilies
+    if (this.withholdsNames) response += header(withheldSeries) + line(withheldSeries, this.withheldCount, noLabels)
     return omitted === '' ? response : response + header(scrapeFamilies.omittedSeries) + omitted
+  }
+
+  private maybeWithhold(pairs: Labels): boolean {
+    if (!this.withholdsNames || !namePair.test(pairs)) return false
+    this.withheldCount += 1
+    return true
   }
 
   private textOf(family: MetricFamily): FamilyText {

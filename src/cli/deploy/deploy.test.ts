@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { X509Certificate } from 'node:crypto'
+import { hash, X509Certificate } from 'node:crypto'
 import {
   appendFileSync,
   chmodSync,
@@ -67,6 +67,17 @@ test('a host gets a certificate for itself alone, and no secret of the administr
   const names = hosts.map((it) => new X509Certificate(read(out, folderNameOf(it), 'node.pem')).subjectAltName)
   assert.deepEqual(names, ['DNS:admin', 'IP Address:10.0.0.2', 'IP Address:FD00:0:0:0:0:0:0:3'])
   assert.equal(readClientProperties(clientConfigOf(out), {}).bootstrapServers?.value, 'admin:9092,10.0.0.2:9092,[fd00::3]:9092')
+})
+
+test('a secured cluster gets a password for Prometheus, and its hosts and its description only the digest', () => {
+  const given = hash('sha256', 'given')
+  const out = initialize({ set: [`odradek.metrics.password.sha256=${given}`] })
+  const password = read(out, 'admin/metrics-password').trim()
+  for (const name of ['h1/server.properties', 'h3/server.properties', 'admin/cluster.json']) {
+    assert.ok(read(out, name).includes(`${hash('sha256', password)},${given}`), name)
+    assert.ok(!read(out, name).includes(password), name)
+  }
+  assert.doesNotMatch(read(initialize({ insecure: true }), 'h1/server.properties'), /metrics/)
 })
 
 test('a host has one spelling, and is never a path, an option or shell code', () => {

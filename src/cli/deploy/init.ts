@@ -37,6 +37,7 @@ import { createDirectory, updateFolder } from './files.ts'
 import { type Cluster, configName, generatedProperties, serverProperties } from './host-folder.ts'
 import { archiveName } from './install-script.ts'
 import { settingsOf } from './merge-settings.ts'
+import { metricsPasswordName, withMetricsLogin } from './metrics-login.ts'
 import { withNames } from './names.ts'
 import { createPlainUsers, plainClientFiles, plainFileNameOf, plainSettings, type PlainUsers } from './plain-users.ts'
 import { ownArchive } from './program-files.ts'
@@ -85,13 +86,16 @@ export function init(
   if (existsSync(out) && (!lstatSync(out).isDirectory() || readdirSync(out).length > 0 || out === process.cwd()))
     throw usageProblem(`${flags.out} already exists. Choose a new directory with --out, or add a host with "odradek node join".`)
   const password = generatePassword()
+  const metricsPassword = generatePassword()
   const plainUsers = createPlainUsers(flags.plainUser ?? [])
   const release = pinned && { name: pinned.name, digest: pinned.digest }
-  const cluster = withAuthorities({ ...describeCluster(flags, password, plainUsers, release), release })
+  const described = describeCluster(flags, password, plainUsers, release)
+  const cluster = withAuthorities({ ...withMetricsLogin(described, metricsPassword), release })
   const archive = pinned?.bytes ?? readArchive(flags, mainPath)
   const warnings = new Set(cluster.tls === null ? [] : shortLifeWarnings(cluster.tls))
   createDirectory(out, (directory) => {
     if (cluster.tls !== null) writeAdminLogin(directory, password)
+    if (cluster.tls !== null) updateFolder(join(directory, adminFolderName), { [metricsPasswordName]: `${metricsPassword}\n` })
     if (archive !== null) updateFolder(join(directory, adminFolderName), { [archiveName]: archive })
     writeCluster(directory, cluster)
     const bootstrap = addressesOf(cluster.description, 'broker')
@@ -254,6 +258,7 @@ function nextSteps(
       ? `Keep ${admin} private, and back it up: it has the CA's key and the password of the user ${adminUser}.`
       : `Back up ${admin}.`,
     `You can commit ${out}. Its .gitignore leaves out all keys and passwords, so git is no backup of them, and "git clean -x" deletes them.`,
+    ...(isSecure ? [`Prometheus needs the password in ${join(admin, metricsPasswordName)}, to get the metrics of topics and groups.`] : []),
     ...plainUser.map(
       (it) => `${join(admin, plainFileNameOf(it))} has the login of ${it}, for "kcat -F". Give that user rights with "odradek acl create".`,
     ),

@@ -46,6 +46,9 @@ export const odradekRows: readonly ConfigKey[] = [
   list('odradek.http.public.hosts', '', 'low', {
     does: 'Host names, without ports, under which an Ingress or proxy publishes the HTTP listener. If set, requests for these names and requests with `X-Forwarded-Host` get no metrics, and health checks without reasons.',
   }),
+  list('odradek.metrics.password.sha256', '', 'medium', {
+    does: 'SHA-256 digests, in hex, of the random passwords with which [Prometheus logs in](../operations/monitoring.md#give-prometheus-a-login). Such a login reads all metrics, and has no other right.',
+  }),
   boolean('odradek.http.ssl.enable', false, 'medium', {
     does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",
   }),
@@ -114,7 +117,7 @@ export const odradekRows: readonly ConfigKey[] = [
     does: 'Whether other machines may log in to the console over plain HTTP. Set it behind a proxy that provides HTTPS.',
   }),
   list('odradek.console.allowed.hosts', '', 'low', {
-    does: "Further host names, without ports, under which the console is served. IP addresses, `localhost`, the machine's name and the advertised hosts are always allowed.",
+    does: "Further host names, without ports, under which the console is served, and without a login the metrics and the schema registry. IP addresses, `localhost`, the machine's name and the advertised hosts are always allowed.",
   }),
   string('odradek.console.listener.name', null, 'low', {
     does: 'The Kafka listener through which the console acts. By default it is the first SASL listener for clients, or the inter-broker listener.',

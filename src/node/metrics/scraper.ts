@@ -32,6 +32,8 @@ export class Scraper {
     writer.add(requestFamilies.handlerIdle, idle)
     writer.add(requestFamilies.networkIdle, idle)
     writer.add(scrapeFamilies.failedCollectors, failures.length)
+    // Otherwise the writer adds its count.
+    if (options.withholdsNames !== true) writer.add(scrapeFamilies.withheldSeries, 0)
     return writer.finish() + (detailed || families.length > 0 ? '' : this.processMetrics.scrape())
   }
 }

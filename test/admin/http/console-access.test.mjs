@@ -97,6 +97,41 @@ test('every route refuses an anonymous caller, while metrics and health checks s
   for (const path of ['/metrics', '/health/live']) assert.equal((await fetch(urlOf(1) + path)).status, 200)
 })
 
+test('the metrics name topics and groups only to a user who may describe the cluster', async () => {
+  const scrape = async (path, headers) =>
+    (await Promise.all([1, 2].map(async (id) => (await fetch(urlOf(id) + path, { headers })).text()))).join('')
+  await addUser('monitor')
+  const onCluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', patternType: 'LITERAL', host: '*', permission: 'ALLOW' }
+  await createAcls(admin, [{ ...onCluster, principal: 'User:monitor', operation: 'DESCRIBE' }])
+  for (const path of ['/metrics', '/metrics/detailed']) {
+    for (const user of ['admin', 'monitor'])
+      await until(`${user} sees the topic`, async () => (await scrape(path, basic(user))).includes(topic))
+    for (const headers of [{}, basic('nobody')]) {
+      const metrics = await scrape(path, headers)
+      assert.doesNotMatch(metrics, /hidden-/)
+      assert.match(metrics, /^kafka_server_replicamanager_underreplicatedpartitions \d+$/m)
+      assert.match(metrics, /^odradek_metrics_withheld_series [1-9]/m)
+    }
+  }
+  assert.equal((await fetch(`${urlOf(1)}/metrics`, { headers: basic('monitor', 'wrong') })).status, 401)
+})
+
+test('with a login, the metrics and the schema registry accept any host name', async () => {
+  const [, registry] = /Serving the schema registry at https:\/\/([\d.:]+),/.exec(logOf(2))
+  const statusOf = async (open, url, headers) => {
+    const [response] = await once(open(url, { headers: { ...headers, Host: 'any.example' }, rejectUnauthorized: false }).end(), 'response')
+    return response.resume().statusCode
+  }
+  for (const [headers, statuses] of [
+    [basic('admin'), [200, 200]],
+    [{}, [403, 401]],
+  ])
+    assert.deepEqual(
+      [await statusOf(request, `${urlOf(2)}/metrics`, headers), await statusOf(get, `https://${registry}/subjects`, headers)],
+      statuses,
+    )
+})
+
 test('every route refuses another origin, even with credentials', async () => {
   for (const route of apiRoutes)
     assert.equal((await send(route.method, pathOf(route), { ...basic('admin'), Origin: urlOf(2) })).status, 403, route.id)

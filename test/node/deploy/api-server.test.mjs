@@ -127,7 +127,7 @@ void test('the Kubernetes files on an API server', { skip }, async (t) => {
       return Object.fromEntries(all.map(({ metadata, data }) => [metadata.name, { kind: 'Secret', data }]))
     }
     const before = await secrets()
-    assert.equal(Object.keys(before).length, 4)
+    assert.equal(Object.keys(before).length, 5)
     await install('charts', 'secure', { ...securedValues, topics: [{ name: 'refunds' }] })
     assert.deepEqual(await secrets(), before)
 

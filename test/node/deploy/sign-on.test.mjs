@@ -108,7 +108,7 @@ describe('the chart', { skip: without('helm') }, () => {
     for (const [name, value] of settingsOf(set.join('\n'))) assert.equal(valueOf(name), value, name)
     const path = file('values.json', objects.find((it) => it.data?.['values.json']).data['values.json'])
     assert.deepEqual((await readValues({}, path)).groups, [adminGroup('/ops')])
-    assert.equal(valueOf('odradek.console.allowed.hosts'), 'other,console.example')
+    assert.match(valueOf('odradek.console.allowed.hosts'), /^other,console\.example,odradek,/)
     const { service } = objects.find((it) => it.kind === 'Ingress').spec.rules[0].http.paths[0].backend
     const [port] = objects.find((it) => it.kind === 'Service' && it.metadata.name === service.name).spec.ports
     assert.deepEqual([port.name, port.targetPort], [service.port.name, 'http'])

@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot be scraped'
           runbook: docs/operations/alerts.md#kafkabrokerdown
+      - alert: KafkaMetricsLoginMissing
+        expr: odradek_metrics_withheld_series > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} withholds the metrics of topics and groups, so their alerts cannot fire'
+          runbook: docs/operations/alerts.md#kafkametricsloginmissing
       - alert: KafkaBrokerFenced
         expr: >-
           max by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_fencedbrokercount

@@ -3,6 +3,21 @@
 {{- include "odradek.name" (first .) }}-{{ index . 1 }}{{ if gt (int (last .)) 1 }}-{{ int (last .) }}{{ end -}}
 {{- end -}}
 
+{{/* The login for the metrics. It is no Kafka user: each pod compares the password by itself. */}}
+{{- define "odradek.metricsSecret" -}}
+{{- include "odradek.name" . }}-metrics
+{{- end -}}
+
+{{/* The node gets only the password's digest, beside those of `config`. */}}
+{{- define "odradek.metricsScript" -}}
+{{- $digests := include "odradek.variable" "odradek.metrics.password.sha256" -}}
+if [[ -n ${METRICS_PASSWORD:-} ]]; then
+  digest=$(printf %s "$METRICS_PASSWORD" | sha256sum)
+  export {{ $digests }}=${digest%% *}${ {{- $digests }}:+,${{ $digests }}}
+  unset METRICS_PASSWORD
+fi
+{{- end -}}
+
 {{/* The input of `odradek kubernetes secrets`, as JSON: WantedSecrets in src/cli/kubernetes/secrets.ts. */}}
 {{- define "odradek.wantedSecrets" -}}
 {{- $name := include "odradek.name" . -}}
@@ -27,7 +42,9 @@
 {{- end -}}
 
 {{- $adopted := list (printf "%s-ca" $name) (printf "%s-tls" $name) -}}
-{{- $users := list }}{{ $owners := dict -}}
+{{- $metrics := include "odradek.metricsSecret" . -}}
+{{- $adopted = append $adopted $metrics -}}
+{{- $users := list (dict "name" "prometheus" "secret" $metrics) }}{{ $owners := dict -}}
 {{- range .Values.users -}}
 {{- $secret := include "odradek.userSecret" (list $ (pick . "name")) -}}
 {{- $adopted = append $adopted $secret -}}

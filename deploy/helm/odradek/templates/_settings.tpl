@@ -112,6 +112,18 @@ listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kaf
 
 {{- define "odradek.variable" }}KAFKA_{{ . | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}{{ end -}}
 
+{{/* The names under which other pods reach this one. Without a login, the schema registry and the metrics refuse other names. */}}
+{{- define "odradek.serviceHosts" -}}
+{{- $name := include "odradek.name" . -}}
+{{- $hosts := list -}}
+{{- range $service := list $name (printf "%s-headless" $name) (printf "$(POD_NAME).%s-headless" $name) -}}
+{{- range list "" ".$(POD_NAMESPACE)" ".$(POD_NAMESPACE).svc" ".$(POD_NAMESPACE).svc.cluster.local" -}}
+{{- $hosts = append $hosts (print $service .) -}}
+{{- end -}}
+{{- end -}}
+{{- join "," $hosts -}}
+{{- end -}}
+
 {{/* All broker settings, as the image's variables. */}}
 {{- define "odradek.settingsEnv" -}}
 {{- $fixed := include "odradek.fixedSettings" . | fromYaml -}}
@@ -131,6 +143,8 @@ listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kaf
 {{- $_ := list (get $settings $key) $.Values.ingress.host | compact | join "," | set $settings $key -}}
 {{- end -}}
 {{- end -}}
+{{- $allowed := "odradek.console.allowed.hosts" -}}
+{{- $_ := list (get $settings $allowed) (include "odradek.serviceHosts" .) | compact | join "," | set $settings $allowed -}}
 {{- range $key, $value := $settings }}
 - name: {{ include "odradek.variable" $key }}
   value: {{ include "odradek.text" $value | quote }}

@@ -20,6 +20,9 @@ spec:
         - { targetLabel: app_kubernetes_io_name, replacement: odradek }
       {{- if $.Values.tls.enabled }}
       scheme: https
+      basicAuth:
+        username: { name: {{ include "odradek.metricsSecret" $ }}, key: username }
+        password: { name: {{ include "odradek.metricsSecret" $ }}, key: password }
       tlsConfig:
         serverName: {{ $name }}-0.{{ $name }}-headless.{{ $.Release.Namespace }}.svc
         ca:

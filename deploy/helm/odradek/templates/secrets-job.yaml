@@ -24,7 +24,7 @@ rules:
   - { apiGroups: [''], resources: [secrets], verbs: [get, patch], resourceNames: {{ uniq $written | toJson }} }
   - { apiGroups: [''], resources: [configmaps], verbs: [get, patch], resourceNames: [{{ $wanted.name }}-ca] }
   # Kubernetes cannot limit `create` to names.
-  - { apiGroups: [''], resources: [configmaps{{ if or $wanted.generated $wanted.users }}, secrets{{ end }}], verbs: [create] }
+  - { apiGroups: [''], resources: [configmaps, secrets], verbs: [create] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -104,6 +104,9 @@ spec:
               {{- if $plain }}
               {{- include "odradek.plainScript" . | nindent 14 }}
               {{- end }}
+              {{- if $tls }}
+              {{- include "odradek.metricsScript" . | nindent 14 }}
+              {{- end }}
               {{- include "odradek.olderImageScript" . | nindent 14 }}
               exec /etc/kafka/docker/run
           # CONTROLLER must be the last entry of both lists of listeners.
@@ -130,6 +133,10 @@ spec:
               value: EXTERNAL://{{ join " EXTERNAL://" .Values.external.addresses }}
             {{- end }}
             {{- if $tls }}
+            # A pod starts without the Secret, and then withholds the metrics of topics and groups.
+            - name: METRICS_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ include "odradek.metricsSecret" . }}, key: password, optional: true }
             # For `odradek` commands in this pod.
             - name: ODRADEK_BOOTSTRAP_SERVER
               value: $(POD_NAME).$(DOMAIN):9094

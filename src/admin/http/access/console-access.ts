@@ -1,11 +1,11 @@
-import { hostname } from 'node:os'
 import { ApiError } from '../api/errors.ts'
 import { type AccessMode, accessModeOf, modeForClient } from './access-mode.ts'
 import { anonymousCaller, type Caller, userCaller } from './caller.ts'
 import { ChangeRunner } from './change-runner.ts'
 import { checkHostAcls } from './host-acls.ts'
+import { HostCheck } from './host-check.ts'
 import type { LoginLifecycleDeps } from './login-lifecycle.ts'
-import { addressOf, checkContentType, checkHost, checkOrigin, type ClientSocket, securityHeaders } from './request-checks.ts'
+import { addressOf, checkContentType, checkOrigin, type ClientSocket, securityHeaders } from './request-checks.ts'
 import { serveSession, type SessionAction } from './session-endpoint.ts'
 import { signOnOrigins, signOnView } from './sign-on.ts'
 
@@ -17,7 +17,7 @@ export interface ConsoleAccessDeps extends LoginLifecycleDeps {
 /**
  * Decides who may use the console and its API, and as which Kafka user (decision 0055). A request gets its user in these steps:
  *
- *  1. `screen` refuses requests from other web sites (request-checks.ts).
+ *  1. `screen` refuses requests from other web sites (host-check.ts, request-checks.ts).
  *  2. The configuration and the client's address decide whether it needs a login (access-mode.ts).
  *  3. `Authenticator` finds the login: a record of the cluster (stored-logins.ts), or credentials in memory (local-logins.ts).
  *  4. The route gets a `Caller`, whose Kafka connections are the user's own, and end with the login (caller.ts).
@@ -28,20 +28,19 @@ export class ConsoleAccess {
   readonly changes: ChangeRunner
   private readonly deps: ConsoleAccessDeps
   private readonly mode: AccessMode
-  private readonly hostNames: ReadonlySet<string>
+  private readonly hosts: HostCheck
 
   constructor(deps: ConsoleAccessDeps) {
-    const { config } = deps
     this.deps = deps
     this.mode = accessModeOf(deps)
     this.changes = new ChangeRunner(deps)
-    const own = [...config.advertisedListeners.map((it) => it.host), config.httpListener?.host ?? '']
-    this.hostNames = new Set(['localhost', hostname(), ...own, ...config.console.allowedHosts].map((it) => it.toLowerCase()))
+    this.hosts = new HostCheck(deps.ports, deps.config)
   }
 
   /** For every page, asset and API request. Pages hold no data, so they need nothing more. */
   screen(request: Request, socket: ClientSocket): void {
-    checkHost(request, this.hostNames)
+    const refusal = this.hosts.refusalOf(request)
+    if (refusal !== null) throw new ApiError(403, 'ACCESS_DENIED', refusal)
     checkOrigin(request, socket)
     checkContentType(request)
   }

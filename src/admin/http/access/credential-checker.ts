@@ -21,6 +21,7 @@ const loginTimeoutMs: Millis = 5_000
 const logEvents = {
   console: { succeeded: 'console-login', failed: 'console-login-failed' },
   'schema registry': { succeeded: 'schema-registry-login', failed: 'schema-registry-login-failed' },
+  'metrics endpoint': { succeeded: 'metrics-login', failed: 'metrics-login-failed' },
 } as const
 
 /** A user whose credentials the listener has accepted. */

@@ -1,5 +1,5 @@
 /** The checks that need only a request's headers and socket. They keep other web sites from using a browser that can reach the console. */
-import { canonicalAddress, isIpAddress } from '../../../protocol/inet-address.ts'
+import { canonicalAddress } from '../../../protocol/inet-address.ts'
 import { ApiError } from '../api/errors.ts'
 
 /** The parts of `net.Socket` and `tls.TLSSocket` that identify a client. */
@@ -27,15 +27,6 @@ export function isLocal({ headers }: Request, socket: ClientSocket): boolean {
 /** Whether a page sent the request. Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. */
 export function isFromPage({ headers }: Request): boolean {
   return headers.has('sec-fetch-site') || headers.has('referer')
-}
-
-/** With DNS rebinding, a foreign name resolves to this node. An IP address cannot be rebound. `names` are in lower case. */
-export function checkHost({ headers }: Request, names: ReadonlySet<string>): void {
-  const match = /^(?:\[([\da-f:.]+)\]|([\w.-]+?)\.?)(?::\d{1,5})?$/.exec(headers.get('host')?.toLowerCase() ?? '')
-  const name = match?.[1] ?? match?.[2]
-  if (name === undefined) throw new ApiError(403, 'ACCESS_DENIED', 'The Host header is missing or malformed.')
-  if (isIpAddress(name) || names.has(name)) return
-  throw new ApiError(403, 'ACCESS_DENIED', `The console is not served under the name ${name}. Add it to odradek.console.allowed.hosts.`)
 }
 
 /** Other sites may link to a page, but not call the API. Another port of the same host is another origin. */

@@ -9,6 +9,7 @@ import { ApplicationLogins } from '../access/application-logins.ts'
 import { credentialsInHeader } from '../access/credentials.ts'
 import { KafkaLogin, type KafkaLoginDeps, starting } from '../access/kafka-login.ts'
 import { CredentialChecker } from '../access/credential-checker.ts'
+import { HostCheck } from '../access/host-check.ts'
 import { addressOf } from '../access/request-checks.ts'
 import { ApiError } from '../api/errors.ts'
 import { registryKafkaListenerOf } from './kafka-listener.ts'
@@ -53,6 +54,7 @@ function authenticator(deps: RegistryEndpointDeps): (exchange: RegistryExchange,
     new KafkaLogin({ ...deps, verifiesCertificates: true }, listener),
     new CredentialChecker(deps.ports, 'schema registry'),
   )
+  const hosts = new HostCheck(deps.ports, deps.config)
   return async ({ request, socket }, address) => {
     // ssl.client.auth can change without a restart.
     const clientAuth = tls === undefined ? 'none' : (deps.ports.tlsStores?.currentOf(tls.settings) ?? tls.settings).clientAuth
@@ -64,6 +66,8 @@ function authenticator(deps: RegistryEndpointDeps): (exchange: RegistryExchange,
       if (credentials === null) throw unauthenticated('send Kafka credentials in an Authorization header (Basic or Bearer)')
       return logins.principalOf(credentials, address)
     }
+    const refusal = peer.subject === null ? hosts.refusalOf(request) : null
+    if (refusal !== null) throw new ApiError(403, 'ACCESS_DENIED', refusal)
     const user = peer.subject === null ? 'ANONYMOUS' : (tls?.userOf?.(peer.subject) ?? null)
     if (user === null) throw unauthenticated(`no rule of ssl.principal.mapping.rules matches ${JSON.stringify(peer.subject)}`)
     return userPrincipal(user)

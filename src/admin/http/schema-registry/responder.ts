@@ -41,7 +41,7 @@ export function registryResponder(log: Log, endpoint: RegistryEndpoint): Respond
       throw new ApiError(429, 'TOO_MANY_REQUESTS', 'Too many large requests are in progress. Try again in a few seconds.')
     }
     try {
-      // Browsers send Origin with every write, also after DNS rebinding. Applications can therefore use any host name.
+      // Browsers send Origin with every write, and applications never do.
       if (request.headers.has('origin'))
         throw new ApiError(403, 'ACCESS_DENIED', 'The schema registry refuses requests from web pages, which have an Origin header.')
       const { status, body } = await endpoint({
