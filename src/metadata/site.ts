@@ -1,6 +1,6 @@
 import type { Uuid } from '../base/units.ts'
 import type { ClusterImage } from './image.ts'
-import { isSwitched, linksOf, mirrorOf, restoreLink } from './mirrors.ts'
+import { isSwitched, linksOf, mirrorOf, promotionEpochGap, restoreLink } from './mirrors.ts'
 import { producerIdRangeStart } from './producer-id-ranges.ts'
 import { redirectOf } from './redirect.ts'
 
@@ -14,6 +14,8 @@ export interface Site {
   readonly switchNumber: number
   /** The latest switch was a promotion, not a failover. */
   readonly wasPromoted: boolean
+  /** A topic has been switched twice, so a producer of this site may have been on the other one. */
+  readonly hasSwitchedBack: boolean
   /** The ids that the linked topics have on the other cluster. */
   readonly sourceTopicIds: ReadonlySet<Uuid>
   /** False for the ids that this cluster has issued since its latest link, which no other producer can have. */
@@ -25,6 +27,7 @@ export const unlinkedSite: Site = {
   hasMirrors: false,
   switchNumber: 0,
   wasPromoted: false,
+  hasSwitchedBack: false,
   sourceTopicIds: new Set(),
   mayBeShared: () => false,
 }
@@ -44,6 +47,7 @@ export function siteOf(image: ClusterImage): Site {
     hasMirrors: !mirrors.every(isSwitched),
     switchNumber,
     wasPromoted: mirrors.some((it) => it.switchNumber === switchNumber && it.wasPromoted),
+    hasSwitchedBack: mirrors.some((it) => it.promotionEpoch >= 2 * promotionEpochGap),
     sourceTopicIds: new Set(mirrors.map((it) => it.sourceTopicId)),
     mayBeShared: (producerId) => producerId >= 0 && producerIdRangeStart(producerId) !== range,
   }

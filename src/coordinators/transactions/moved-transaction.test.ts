@@ -118,7 +118,7 @@ class Sites {
     this.isUnknown = remoteOf(stateOf(this.standby))?.producerId !== this.producer.producerId
     this.switches += 1
     ;[this.active, this.standby] = [this.standby, this.active]
-    this.configure(this.active, { hasMirrors: false, switchNumber: this.switches, wasPromoted })
+    this.configure(this.active, { hasMirrors: false, switchNumber: this.switches, wasPromoted, hasSwitchedBack: this.switches > 1 })
     this.link()
   }
 

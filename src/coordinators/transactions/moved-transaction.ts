@@ -10,8 +10,6 @@
 //  - A commit whose response was lost is refused, although it may have completed: after a failover, and if the producer has this site's
 //    own id and epoch, the other site has its transactional id too, and the final copy does not show the commit.
 //  - Until its successor arrives, a replaced producer is fenced only if the link's copy shows it. A copy names one replaced id.
-//  - If this site has no copy of the transactional id, a producer with this site's own id and epoch passes for the local one. kafkajs keeps
-//    both on the other site, so its transaction can commit in part if it returns before the link has copied that transactional id once.
 import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import type { Site } from '../../metadata/site.ts'
 import type { Owner } from '../../protocol/messages/move-transactions.ts'
@@ -71,7 +69,7 @@ export function standingOf({ site, current }: MoveFacts, request: ProducerComman
   if (current?.move === undefined && !site.isLinked) return 'local'
   if (current === undefined) return 'moved'
   if (repeatsAdoption(current, request)) return 'adopted'
-  return awaitsProducer(site, current) ? standingBeforeClaim(current, request) : standingAfterClaim(site, current, request)
+  return awaitsProducer(site, current) ? standingBeforeClaim(site, current, request) : standingAfterClaim(site, current, request)
 }
 
 /** Whether a switch to this cluster has happened since a producer last claimed the transactional id here. */
@@ -80,8 +78,8 @@ export function awaitsProducer(site: Site, { move = noMove }: TransactionMetadat
 }
 
 /** The other site's producer is expected. */
-function standingBeforeClaim(current: TransactionMetadata, request: ProducerRequest): Standing {
-  if (isFromThisSite(current, request)) return mayHaveReturned(current, request) ? 'moved' : 'local'
+function standingBeforeClaim(site: Site, current: TransactionMetadata, request: ProducerRequest): Standing {
+  if (isFromThisSite(current, request)) return mayHaveReturned(site, current, request) ? 'moved' : 'local'
   return isReplacedRemotely(current, request) ? 'zombie' : 'moved'
 }
 
@@ -94,9 +92,9 @@ function standingAfterClaim(site: Site, current: TransactionMetadata, request: P
   return expectsSwitch ? 'early' : 'zombie'
 }
 
-/** A producer can keep its id and epoch on the other site, and the copy can be too old to show that it has been there. */
-function mayHaveReturned(current: TransactionMetadata, request: ProducerRequest): boolean {
-  return remoteOf(current) !== null && isCurrentProducer(current, request)
+/** A producer can keep its id and epoch on the other site, and the copy can be missing or too old to show that it has been there. */
+function mayHaveReturned(site: Site, current: TransactionMetadata, request: ProducerRequest): boolean {
+  return (site.hasSwitchedBack || remoteOf(current) !== null) && isCurrentProducer(current, request)
 }
 
 export function isCurrentProducer(current: TransactionMetadata, request: ProducerRequest): boolean {
