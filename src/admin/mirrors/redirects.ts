@@ -28,8 +28,3 @@ export async function endRedirect(client: AdminClient): Promise<void> {
   await alterMirror(client, { operation: 'end-redirect', link: '', topics: [] })
   await awaitViews(client, (view) => !view.redirect)
 }
-
-/** After the failover of a whole link: the link fences its source as soon as it reaches it. */
-export async function fenceOldSource(client: AdminClient, link: string): Promise<void> {
-  await alterMirror(client, { operation: 'fence-source', link, topics: [] })
-}

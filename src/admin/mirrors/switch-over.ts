@@ -9,6 +9,7 @@ import { checkPromotion, type PromotionChoices, refusalOf } from './promotion-ch
 import { awaitSteering } from './redirects.ts'
 import { alterMirror, inspectSource, named } from './requests.ts'
 import { withWholeQueues } from './selected-topics.ts'
+import { awaitFence, checkTopicsNeedNoFence, requestFence, type SourceFence } from './source-fence.ts'
 
 const recheckPauseMs: Millis = 500
 const unfenceWaitMs: Millis = 5_000
@@ -16,6 +17,11 @@ const unfenceWaitMs: Millis = 5_000
 export interface SwitchOptions extends WaitOptions {
   /** Default: the link and all its topics. */
   readonly topics?: readonly string[] | undefined
+}
+
+export interface FailoverOptions extends SwitchOptions {
+  /** False in a drill, so that the source keeps accepting writes. Default: true. */
+  readonly fencesSource?: boolean | undefined
 }
 
 export interface FailedOverPartition extends TopicPartition, Pick<MirrorPartition, 'switchOffset' | 'aborted'> {
@@ -29,6 +35,7 @@ export interface FailedOverPartition extends TopicPartition, Pick<MirrorPartitio
 
 export interface FailoverReport {
   readonly topics: readonly string[]
+  readonly sourceFence: SourceFence
   readonly offsetsAgeMs: Millis | null
   readonly partitions: readonly FailedOverPartition[]
   /** The groups, topics and records that the link was not copying. */
@@ -128,13 +135,19 @@ async function awaitReady(client: AdminClient, name: string, options: PromoteOpt
   }
 }
 
-export async function failover(client: AdminClient, name: string, chosen: SwitchOptions = {}): Promise<FailoverReport> {
+export async function failover(client: AdminClient, name: string, chosen: FailoverOptions = {}): Promise<FailoverReport> {
   const options = { ...chosen, topics: await withWholeQueues(client, name, chosen.topics) }
   const { link, topics } = selectLink(await describeMirrors(client), name, options.topics)
+  const { fencesSource = true } = options
+  const isWholeLink = (options.topics ?? []).length === 0
+  if (fencesSource && !isWholeLink) checkTopicsNeedNoFence(topics)
   await alterMirror(client, { operation: 'failover', link: name, topics: named(options.topics) })
+  // A partition without a leader must not delay the fence.
+  if (isWholeLink) await requestFence(client, link, fencesSource)
   const switched = (await awaitWritable(client, name, options)).topics.filter((it) => it.state === 'stopped')
   return {
     topics: switched.map((it) => it.name),
+    sourceFence: fencesSource && isWholeLink ? await awaitFence(client, name) : 'skipped',
     offsetsAgeMs: link.offsetsAgeMs,
     partitions: lossesOf(topics, switched),
     skipped: skippedBy(link, options.topics),

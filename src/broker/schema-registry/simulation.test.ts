@@ -158,7 +158,7 @@ test('a mirror serves existing schemas, and after a failover skips the ids of th
   await sites.west.clock.advance(10_000)
   assert.deepEqual(await west.call('GET /subjects'), ['a'])
 
-  await sites.west.run(failover(sites.west.admin(), 'east'))
+  await sites.west.run(failover(sites.west.admin(), 'east', { fencesSource: false }))
   assert.match((await deleteSchemas()) ?? '', /lift this protection/)
   assert.equal((await east.call('POST /subjects/b/versions', avro('B'))).id, 2)
   assert.equal((await west.call('POST /subjects/c/versions', avro('C'))).id, 10_002)

@@ -6,7 +6,7 @@ import { describeMirrors, type MirrorsDescription, selectLink } from '../../admi
 import * as truncation from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, type SavedLink, unfenceTopics, updateLink } from '../../admin/mirrors/links.ts'
 import { checkPromotion, type PromotionChoices, refusalOf } from '../../admin/mirrors/promotion-check.ts'
-import { endRedirect, fenceOldSource } from '../../admin/mirrors/redirects.ts'
+import { endRedirect } from '../../admin/mirrors/redirects.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
 import { checkNamed, checkSubjects, confirmLoss, noteFinalLoss } from './confirm-loss.ts'
@@ -133,22 +133,21 @@ async function confirmPromotion(context: Context, name: string, flags: MirrorFla
 
 export async function failover(context: Context, name: string, flags: MirrorFlags): Promise<void> {
   const { link, topics } = selectLink(await read(context), name, flags.topic)
-  if (flags.fenceSource !== true && link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
-    context.note(`The source responded ${seconds(link.contactAgeMs)} s ago. A failover does not stop its writes; "mirror promote" does.`)
+  const { fenceSource: fencesSource = true } = flags
+  if (link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
+    context.note(`The source responded ${seconds(link.contactAgeMs)} s ago. While it runs, "mirror promote" switches without a loss.`)
+  const fenceEffect = fencesSource && flags.topic === undefined ? ", and the source's topics will become read-only" : ''
   const checkLosses = async (): Promise<void> => {
     // A failover is urgent, and each read waits for the brokers that are down.
     if (flags.allowLoss !== undefined) checkSubjects(context, await switchOver.failoverLossSubjects(context.client, name, flags.topic))
   }
   await checkLosses()
   await context.confirm(
-    `Records that are not mirrored yet will be missing. Fail over ${counted(topics.length, 'topic')} of link ${name}?`,
+    `Records that are not mirrored yet will be missing${fenceEffect}. Fail over ${counted(topics.length, 'topic')} of link ${name}?`,
     { preview: topicTable(topics) },
   )
   if (context.asks) await checkLosses()
-  const report = await switchOver.failover(context.client, name, { ...waitOptions(context, flags), topics: flags.topic })
-  if (flags.fenceSource === true) await fenceOldSource(context.client, name)
-  else if (flags.topic === undefined)
-    context.note('Unless this is a drill, repeat the command with --fence-source, so that the old source refuses writes when it returns.')
+  const report = await switchOver.failover(context.client, name, { ...waitOptions(context, flags), topics: flags.topic, fencesSource })
   context.print({ link: name, ...report }, () => failoverLines(context, name, report))
 }
 

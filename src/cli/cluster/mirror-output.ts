@@ -76,10 +76,16 @@ export function findingLines(findings: readonly Finding[]): string[] {
   return rows.length === 0 ? [] : table(['SEVERITY', 'FINDING', 'SUBJECT', 'DETAIL'], rows)
 }
 
+const fenceTexts: Readonly<Record<FailoverReport['sourceFence'], string>> = {
+  fenced: "The source's topics are read-only.",
+  pending: 'The source is not fenced yet, so block its clients. The link keeps trying, and "mirror describe" shows the result.',
+  skipped: 'The source is not fenced, so clients can write to both sites.',
+}
+
 export function failoverLines(
   context: Pick<Context, 'commandLine'>,
   link: string,
-  { topics, partitions, offsetsAgeMs, skipped }: FailoverReport,
+  { topics, sourceFence, partitions, offsetsAgeMs, skipped }: FailoverReport,
 ): string[] {
   const losses = partitions.map((it) => [it.topic, it.partition, it.switchOffset, it.missingRecords ?? 'unknown', seconds(it.lagMs)])
   const aborts = partitions.flatMap(({ topic, partition, aborted }) =>
@@ -87,6 +93,7 @@ export function failoverLines(
   )
   return [
     `Failed over ${counted(topics.length, 'topic')} of link ${link}. Point the clients' bootstrap name to this cluster, or restart them with its address.`,
+    fenceTexts[sourceFence],
     ...section(
       'Any records that the source has from these offsets on are missing here:',
       ['TOPIC', 'PARTITION', 'OFFSET', 'MISSING-AT-LEAST', 'LAG-SECONDS'],

@@ -90,7 +90,8 @@ export function addMirrorCommands(program: Command, run: Run): void {
   ])
   linkCommand('failover', 'switch to this cluster without the source, and report the possible loss', [
     topicOption(),
-    new Option('--fence-source', "make the source's topics read-only as soon as it is reachable; not for a drill").conflicts('topic'),
+    new Option('--fence-source', "make the source's topics read-only as soon as it is reachable (default)").conflicts('topic'),
+    new Option('--no-fence-source', 'leave the source writable, as in a drill'),
     allowLossOption('stop if any other topic may lack records; write each as incomplete:TOPIC'),
     waitOption(),
     yesOption(),

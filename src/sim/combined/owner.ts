@@ -175,7 +175,7 @@ export class Owner {
   /** The source goes on writing to its topic and deleting from it. The cluster keeps everything that it writes to its own copy. */
   private async failOver(): Promise<void> {
     const { topic, settings, writes } = this.sourceExpiring
-    await this.insist(`fail over ${topic}`, (client) => failover(client, link, { topics: [topic] }))
+    await this.insist(`fail over ${topic}`, (client) => failover(client, link, { topics: [topic], fencesSource: false }))
     this.mirrored = this.mirrored.filter((it) => it !== this.sourceExpiring)
     const own = new TopicModel(topic, settings, writes)
     await this.alter(own, kept)
@@ -192,7 +192,7 @@ export class Owner {
     if (links.length === 0) await this.createLink(client)
     if (!this.context.options.repeatsSettings) return
     const switched = topics.filter((it) => it.state !== 'stopped' && !this.mirrored.some(({ topic }) => topic === it.name))
-    if (switched.length > 0) await failover(client, link, { topics: switched.map((it) => it.name) })
+    if (switched.length > 0) await failover(client, link, { topics: switched.map((it) => it.name), fencesSource: false })
     await setAll(client, this.ownTopics)
     await this.untilApplied(this.ownTopics)
   }

@@ -39,7 +39,7 @@ test('an interrupted failback sets each diverging record aside once, and the sit
   const plan = (site: ClusterWorld, name: string, from: ClusterWorld) =>
     site.run(planFailback(site.admin(), name, { bootstrapServers: bootstrapServersOf(from) }))
   await assert.rejects(plan(east, 'west', west), /No matching topic was switched/)
-  assert.equal((await west.run(failover(west.admin(), 'east'))).partitions[0]?.switchOffset, 1)
+  assert.equal((await west.run(failover(west.admin(), 'east', { fencesSource: false }))).partitions[0]?.switchOffset, 1)
   await write(west, 'new')
   const preview = await plan(east, 'west', west)
   assert.deepEqual(await east.run(describeMirrors(east.admin())), { links: [], topics: [], unavailableBrokers: [] })
@@ -52,7 +52,7 @@ test('an interrupted failback sets each diverging record aside once, and the sit
   assert.deepEqual(valuesOf(east, saved?.savedTo ?? ''), late)
   assert.deepEqual(await east.run(failback(east.admin(), await plan(east, 'west', west))), [])
 
-  await east.run(failover(east.admin(), 'west'))
+  await east.run(failover(east.admin(), 'west', { fencesSource: false }))
   await assert.rejects(plan(east, 'west', west), /latest switch was to this cluster/)
   await write(east, 'back')
   await west.run(failback(west.admin(), await plan(west, 'east', east)))

@@ -169,7 +169,7 @@ export class MirroringRun {
       const commit = lastCommit !== null && lastCommit.sentAt >= source.site.primarySince ? lastCommit : null
       const isCopied = await pair.run('M-5', 'the group offset', consumer.resumesAt(commit, source.site))
       checkRule(isCopied, 'M-5', () => `the promotion lost the commit ${JSON.stringify(commit)}`)
-    } else await pair.command(site, 'failover', (client) => failover(client, link, wait))
+    } else await pair.command(site, 'failover', (client) => failover(client, link, { ...wait, fencesSource: this.options.seed % 2 === 0 }))
     source.site.role = 'replaced'
     site.becomePrimary()
     const { promotionEpoch } = site

@@ -207,7 +207,7 @@ test('a failback restores the records that diverging ones have replaced, althoug
   const kept = buildBatch({ timestamp: Math.floor(east.clock.wall()) - hourMs }, [{ key: Buffer.from('kept'), value: Buffer.from('v') }])
   await produceRaw(east, 1, { topic: 't', partition: 0 }, kept)
   await west.clock.advance(1_000)
-  await west.run(failover(west.admin(), 'east'))
+  await west.run(failover(west.admin(), 'east', { fencesSource: false }))
   const compacted = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'cleanup.policy': 'compact' }
   for (const [name, value] of Object.entries(compacted)) await set(east, name, value)
   await write(east, 3)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failback, planFailback } from '../../../admin/mirrors/failback.ts'
-import { createLink } from '../../../admin/mirrors/links.ts'
+import { changeLink, createLink } from '../../../admin/mirrors/links.ts'
 import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import type { Peer } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -320,6 +320,37 @@ test('a transaction that spans a failover cannot commit, and its producer contin
   assert.equal(valuesOf(east), 'whole whole whole whole whole whole')
 })
 
+test('a failover aborts the open transactions of the source', async () => {
+  const { east, west, link } = await twoSites()
+  await link()
+  const producer = await start(east, 'one')
+  await expect(producer.write(0, 'part'))
+  await west.run(failover(west.admin(), 'east'))
+  await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
+})
+
+test('a producer that returns before the link has copied its id cannot commit a part of its transaction', async () => {
+  const { east, west, link, linkBack } = await twoSites()
+  await link()
+  await west.run(failover(west.admin(), 'east'))
+  const producer = await start(east, 'old', kafkajs)
+  await linkBack()
+  await east.run(changeLink(east.admin(), 'pause', 'west'))
+  producer.moveTo(west)
+  await ask(west, 1, apis.findCoordinator, { keyType: 1, coordinatorKeys: ['old'] })
+  await west.clock.advance(2_000)
+  await expect(producer.end('abort'))
+  await expect(producer.write(0, 'first part'))
+  await east.run(failover(east.admin(), 'west'))
+  producer.moveTo(east)
+  await expect(producer.write(0, 'second part'), 'INVALID_TXN_STATE')
+  await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
+  await expect(producer.end('abort'))
+  await expect(producer.write(0, 'whole'))
+  await expect(producer.end('commit'))
+  assert.equal(valuesOf(east), 'whole')
+})
+
 test('a moved producer cannot join or end the transaction of a local producer with its id', async () => {
   const { east, west, link } = await twoSites()
   const [moved, local] = [await start(east, 'moved'), await start(west, 'local')]
@@ -377,7 +408,7 @@ test('the result that a cancelled promotion copied does not commit a later trans
   const { owners } = await ask(east, 1, apis.moveTransactions, { copies: [] })
   assert.equal(owners[0]?.isCommitted, true)
   assert.equal((await ask(west, 1, apis.moveTransactions, { copies: owners, isFinal: true })).errorCode, 0)
-  await west.run(failover(west.admin(), 'east'))
+  await west.run(failover(west.admin(), 'east', { fencesSource: false }))
   await expect(producer.write(1, 'lost'))
   producer.moveTo(west)
   await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')

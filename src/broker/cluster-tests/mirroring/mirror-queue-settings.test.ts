@@ -80,7 +80,7 @@ test('a queue stays whole through a promotion, a failback and a failover that na
   const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west), topics }))
   await east.run(failback(east.admin(), plan))
   await east.clock.advance(syncMs)
-  assert.deepEqual((await east.run(failover(east.admin(), 'west', { topics }))).topics.toSorted(), wholeQueue)
+  assert.deepEqual((await east.run(failover(east.admin(), 'west', { topics, fencesSource: false }))).topics.toSorted(), wholeQueue)
   assert.deepEqual(await settingsOf(east), { ...(await settingsOf(west)), lockDurationMs: 30_000, delayMs: 0, rateLimit })
 })
 

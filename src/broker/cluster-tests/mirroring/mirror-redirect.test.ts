@@ -6,7 +6,7 @@ import { mirrorWarnings } from '../../../admin/health/mirror-findings.ts'
 import { readMirrors } from '../../../admin/health/read-state.ts'
 import { failback, planFailback } from '../../../admin/mirrors/failback.ts'
 import { changeLink, createLink, unfenceTopics } from '../../../admin/mirrors/links.ts'
-import { endRedirect, fenceOldSource } from '../../../admin/mirrors/redirects.ts'
+import { endRedirect } from '../../../admin/mirrors/redirects.ts'
 import { alterMirror } from '../../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import { createTopic, deleteTopic } from '../../../admin/topic-changes.ts'
@@ -240,8 +240,8 @@ test('a failover back by topic names needs all topics, and ends the redirect', a
   await addMirror(east, west, 'orders-new')
   await redirectTo(west, 'east')
   await follow(east, 'west', west)
-  await assert.rejects(east.run(failover(east.admin(), 'west', { topics: ['orders'] })), /Fail over the whole link/)
-  await east.run(failover(east.admin(), 'west', { topics: ['orders', 'orders-new'] }))
+  await assert.rejects(east.run(failover(east.admin(), 'west', { topics: ['orders'], fencesSource: false })), /Fail over the whole link/)
+  await east.run(failover(east.admin(), 'west', { topics: ['orders', 'orders-new'], fencesSource: false }))
   assert.equal(await namedSite(east), 'east')
   await follow(west, 'east', east)
 })
@@ -307,13 +307,16 @@ test('steering shows no topic that the ACLs of either site hide', async () => {
   assert.equal((await metadataAt(east)).topics[0]?.errorCode, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 })
 
-test('a failover fences the old source only on request, and only once', async () => {
+test('a failover fences the old source when it returns, except in a drill, and only once', async () => {
   const { east, west } = await mirroredSites()
-  await west.run(failover(west.admin(), 'east'))
+  const failOver = async (fencesSource?: boolean) => (await west.run(failover(west.admin(), 'east', { fencesSource }))).sourceFence
+  assert.equal(await failOver(false), 'skipped')
   await pass(west, 3_000)
   assert.equal(mirrorOf(east.image(), 'orders'), null)
   east.kill(1)
-  await west.run(fenceOldSource(west.admin(), 'east'))
+  assert.deepEqual([await failOver(), await failOver(false)], ['pending', 'skipped'])
+  assert.equal(linkOf(west.image(), 'east')?.fencesSource, false)
+  assert.equal(await failOver(), 'pending')
   await pass(west, 5_000)
   await east.startAll()
   await west.until(() => linkOf(west.image(), 'east')?.fencesSource === false, 3_000)
@@ -321,6 +324,14 @@ test('a failover fences the old source only on request, and only once', async ()
   await east.run(unfenceTopics(east.admin(), ['orders']))
   await pass(west, 3_000)
   assert.equal(mirrorOf(east.image(), 'orders'), null)
+})
+
+test('a failover of a running source returns when that is fenced, and one of single topics needs consent to two writers', async () => {
+  const { east, west } = await mirroredSites()
+  await assert.rejects(west.run(failover(west.admin(), 'east', { topics: ['orders'] })), /both sites could write to orders/)
+  assert.equal(mirrorOf(west.image(), 'orders')?.state, 'mirroring')
+  assert.equal((await west.run(failover(west.admin(), 'east'))).sourceFence, 'fenced')
+  assert.equal(mirrorOf(east.image(), 'orders')?.state, 'fenced')
 })
 
 /** Returns a function that sends JoinGroup in kafkajs's version, always over the same connection. */

@@ -254,7 +254,7 @@ test('a mirror counts a job behind a dead one as retried only when the resent jo
 test('a failback drops the handled ranges of the truncated dead letters', async () => {
   const { east, west } = await mirrored()
   await run(east, 'dies_kept')
-  await west.run(failover(west.admin(), 'east'))
+  await west.run(failover(west.admin(), 'east', { fencesSource: false }))
   await run(east, 'dies_selected')
   await east.run(selectiveActions.discard(east, false))
   await run(west, 'dies_kept')

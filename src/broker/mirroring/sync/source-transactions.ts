@@ -102,5 +102,5 @@ async function send(client: AdminClient, broker: NodeId, request: Request) {
 }
 
 function waiting(): SourceError {
-  return new SourceError('waiting', 'The promotion waits for a transaction coordinator.')
+  return new SourceError('waiting', 'The switch waits for a transaction coordinator.')
 }

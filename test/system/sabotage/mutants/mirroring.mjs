@@ -25,6 +25,20 @@ export const mirroringMutants = [
     detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-sync.test.ts' }],
   },
   {
+    name: 'a returning producer passes for a local one until its id is copied',
+    history: 'A kafkajs transaction that began on the other site committed in part',
+    rule: 'M-17',
+    edits: [{ file: 'metadata/site.ts', find: 'it.promotionEpoch >= 2 * promotionEpochGap', replace: 'false' }],
+    detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-producers.test.ts' }],
+  },
+  {
+    name: "a failover leaves the source's transactions open",
+    history: 'The source confirmed the commit of a transaction that the failover had aborted',
+    rule: 'M-21',
+    edits: [{ file: 'broker/mirroring/redirect/fence-source.ts', find: '{ abort: true }', replace: '{ abort: false }' }],
+    detectors: [{ test: 'broker/cluster-tests/mirroring/mirror-producers.test.ts' }],
+  },
+  {
     name: 'a switch keeps the mirrored producer state',
     history: 'Both clusters allocate producer ids from 0, so a local record can look like a duplicate of a mirrored one',
     rule: 'M-6',
