@@ -5,7 +5,9 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, readFileSync } from 'node:fs'
+import { get } from 'node:https'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { createServer } from 'node:tls'
 import { createAuthority, issueCertificate } from '../../dist/cli/deploy/authority.js'
@@ -53,6 +55,18 @@ test('the certificates of a running cluster', async (t) => {
     await until('the ACL applies', () => !kcat(['-L']).includes('authorization failed'))
     kcat(['-P'], 'hello\n')
     assert.equal(kcat(['-C', '-c1']), 'hello\n')
+  })
+
+  await t.test('the metrics name a topic only with the password that init has created', async () => {
+    const read = (name) => readFileSync(join(cluster, 'admin', name), 'utf8').trim()
+    const scrape = async (auth) => {
+      const [response] = await once(get(`https://127.0.0.1:${ports[3]}/metrics`, { ca: read('ca.pem'), auth }), 'response')
+      assert.equal(response.statusCode, 200)
+      return text(response)
+    }
+    await run('topic create payroll')
+    await until('the topic has metrics', async () => (await scrape(`prometheus:${read('metrics-password')}`)).includes('topic="payroll"'))
+    assert.doesNotMatch(await scrape(), /payroll/)
   })
 
   await t.test('status fails until the certificate for a new client address is installed', async () => {
