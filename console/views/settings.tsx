@@ -6,21 +6,8 @@ import { api } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { rights } from '../lib/rights.ts'
 import { useQueryParam } from '../lib/router.ts'
-import {
-  Badge,
-  Button,
-  Card,
-  Checkbox,
-  type Column,
-  ConfirmDialog,
-  Loaded,
-  Page,
-  SearchField,
-  SelectField,
-  Table,
-  Text,
-  TextField,
-} from '../ui/index.ts'
+import { Badge, Button, Card, Checkbox, type Column, Loaded, Page, SearchField, SelectField, Table, Text, TextField } from '../ui/index.ts'
+import { ConfirmLoss } from './lists/confirm-loss.tsx'
 import { FormDialog } from './lists/form-dialog.tsx'
 import { inUnits, PropertyChanges, sourceLabels, Value } from './lists/properties.tsx'
 
@@ -131,15 +118,15 @@ function EditSetting({ broker, entry, onDone, onClose }: EditSettingProps) {
       broker: scope === 'broker' ? broker : null,
       ...(isRemoved ? { delete: [name] } : { set: [{ name, value: value.trim() }] }),
     }
-    const send = (dryRun: boolean, allowLoss?: readonly string[]) =>
-      api<ConfigAlteration>('PATCH', '/broker-configs', { query: { dryRun }, body: { ...body, allowLoss } })
+    const send = (dryRun: boolean, allowLoss?: readonly string[], bound?: string) =>
+      api<ConfigAlteration>('PATCH', '/broker-configs', { query: { dryRun, bound }, body: { ...body, allowLoss } })
     return (
-      <ConfirmDialog
+      <ConfirmLoss
         title={scope === 'broker' ? `Alter broker ${broker}` : 'Alter all brokers'}
         confirmLabel="Apply change"
         preview={() => send(true)}
         impact={(it) => <PropertyChanges {...it} />}
-        apply={(it) => send(false, it.allowLoss)}
+        apply={(it, bound) => send(false, it.allowLoss, bound)}
         onDone={onDone}
         onClose={onClose}
       />

@@ -6,9 +6,10 @@ import { drainBroker, readDrainState } from '../admin/drain.ts'
 import { deleteGroup as deleteEmptyGroup } from '../admin/groups/delete-group.ts'
 import { deleteOffsets as deleteTopicOffsets } from '../admin/groups/delete-offsets.ts'
 import { describeGroupWithLag } from '../admin/groups/group-lag.ts'
-import { applyReset, planReset } from '../admin/groups/reset-offsets.ts'
+import { applyReset, planReset, withinPreview } from '../admin/groups/reset-offsets.ts'
 import { evaluateHealth } from '../admin/health/evaluate.ts'
 import { readFullHealthState, readHealthState } from '../admin/health/read-state.ts'
+import { checkCountBound, countBound } from '../admin/loss/bound.ts'
 import { countSettingLoss } from '../admin/loss/setting-loss.ts'
 import { countTopicLoss, recountDeleted } from '../admin/loss/topic-loss.ts'
 import { endMaintenance } from '../admin/maintenance.ts'
@@ -18,9 +19,9 @@ import { deleteQueue as deletePlannedQueue, planQueueDeletion } from '../admin/q
 import { describeQueue as describeNamedQueue } from '../admin/queues/describe-queue.ts'
 import { type RetriedNow, retryNow as endBackoffs } from '../admin/queues/retry-now.ts'
 import { setQueuePaused } from '../admin/queues/pause-queue.ts'
-import { countPurge, purgeQueue as purgeNamedQueue } from '../admin/queues/purge-queue.ts'
+import { previewPurge, purgeQueue as purgeNamedQueue } from '../admin/queues/purge-queue.ts'
 import type { DeadSelection } from '../admin/queues/dead-letter.ts'
-import { countSelectedJobs, discardLoss, listDeadJobs as listSelectedJobs } from '../admin/queues/list-dead-jobs.ts'
+import { discardLoss, listDeadJobs as listSelectedJobs, previewDeadJobs } from '../admin/queues/list-dead-jobs.ts'
 import { listJobs as listJobsInState } from '../admin/queues/list-jobs.ts'
 import { jobStates } from '../protocol/queues/job-ranges.ts'
 import { findQueue } from '../admin/queues/queue.ts'
@@ -92,26 +93,33 @@ export async function alterTopicConfig(
   const changeOf = ([key, value]: [string, unknown]): ConfigChange =>
     value === null ? { name: check.string('A key in changes', key), operation: 'delete' } : check.setting('changes', key, value)
   const resource = { type: 'topic', name: check.string('name', name), changes: check.entries('changes', changes).map(changeOf) } as const
-  const dryRun = dryRunOf('alterTopicConfig', options)
-  const loss = dryRun === null ? undefined : await countSettingLoss(client, resource)
-  await changeConfigs(client, resource, { validateOnly: dryRun === true })
-  return loss
+  const { counts, dryRun, bound } = lossOptionsOf('alterTopicConfig', options)
+  const loss = counts ? await countSettingLoss(client, resource) : undefined
+  if (loss !== undefined && !dryRun) checkCountBound(bound, loss)
+  await changeConfigs(client, resource, { validateOnly: dryRun })
+  return loss !== undefined && dryRun ? { ...loss, bound: countBound(loss) } : loss
 }
 
 export async function deleteTopic(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss | undefined> {
-  const dryRun = dryRunOf('deleteTopic', options)
+  const { counts, dryRun, bound } = lossOptionsOf('deleteTopic', options)
   const topics = await describeTopics(client, [check.string('name', name)])
   for (const topic of topics) await topicChanges.checkDeletable(client, topic)
-  const loss = dryRun === null ? undefined : await countTopicLoss(client, topics)
-  if (dryRun === true) return loss
+  const loss = counts ? await countTopicLoss(client, topics) : undefined
+  if (loss !== undefined && dryRun) return { ...loss, bound: countBound(loss, topics) }
+  if (loss !== undefined) checkCountBound(bound, loss, topics)
   for (const topic of topics) await topicChanges.deleteTopic(client, topic)
   return loss && recountDeleted(client, topics, loss)
 }
 
-/** Null without options. A number is the index that `names.map(admin.deleteTopic)` passes. */
-function dryRunOf(method: string, options: unknown): boolean | null {
-  if (options === undefined || typeof options === 'number') return null
-  return check.flag('options.dryRun', check.options(`the options of ${method}`, options, ['dryRun']).dryRun)
+/** `counts` is false without options. A number is the index that `names.map(admin.deleteTopic)` passes. */
+function lossOptionsOf(method: string, options: unknown): { counts: boolean; dryRun: boolean; bound?: string | undefined } {
+  if (options === undefined || typeof options === 'number') return { counts: false, dryRun: false }
+  const { dryRun, bound } = check.options(`the options of ${method}`, options, ['dryRun', 'bound'])
+  return {
+    counts: true,
+    dryRun: check.flag('options.dryRun', dryRun),
+    bound: bound === undefined ? undefined : check.string('options.bound', bound),
+  }
 }
 
 export async function describeGroup(client: AdminClient, groupId: unknown): Promise<GroupDescription> {
@@ -119,15 +127,28 @@ export async function describeGroup(client: AdminClient, groupId: unknown): Prom
 }
 
 export async function resetOffsets(client: AdminClient, groupId: unknown, options: unknown): Promise<readonly OffsetChange[]> {
-  const { to, topics, dryRun } = check.options('the options of resetOffsets', options, ['to', 'topics', 'dryRun'])
+  const { to, topics, dryRun, bound } = check.options('the options of resetOffsets', options, ['to', 'topics', 'dryRun', 'bound'])
   const position = check.read('options.to', to, (it) => readPosition(it, client.ports.clock.wall()))
   if (topics !== undefined && (!Array.isArray(topics) || topics.length === 0))
     throw check.invalid('options.topics', 'a non-empty array', topics, ' Omit it to reset all topics.')
   const selections = Array.from(topics ?? [], (it) => ({ topic: check.string('A name in options.topics', it) }))
   const isDryRun = check.flag('options.dryRun', dryRun)
-  const plan = await planReset(client, check.string('groupId', groupId), position, selections)
+  const previewed = bound === undefined ? undefined : previewedChangesOf(bound)
+  const plan = withinPreview(await planReset(client, check.string('groupId', groupId), position, selections), previewed)
   if (!isDryRun) await applyReset(client, plan)
   return plan.changes
+}
+
+function previewedChangesOf(bound: unknown): Omit<OffsetChange, 'committedOffset'>[] {
+  if (!Array.isArray(bound)) throw check.invalid('options.bound', 'the result of a dry run', bound)
+  return bound.map((change: unknown) => {
+    const { topic, partition, newOffset } = Object.fromEntries(check.entries('A change in options.bound', change))
+    return {
+      topic: check.string('A topic in options.bound', topic),
+      partition: check.integer('A partition in options.bound', partition, ...ranges.partition),
+      newOffset: check.integer('A newOffset in options.bound', newOffset, 0, Number.MAX_SAFE_INTEGER),
+    }
+  })
 }
 
 export async function deleteOffsets(client: AdminClient, groupId: unknown, topic: unknown): Promise<void> {
@@ -186,10 +207,11 @@ export async function retryQueue(client: AdminClient, name: unknown, selection: 
 
 export async function discardDeadJobs(client: AdminClient, name: unknown, selection: unknown, options?: unknown): Promise<RecordLoss> {
   return withClusterDecoder(client, async (decoder) => {
-    const [selected, dryRun] = [selectionOf(selection, decoder), dryRunOf('discardDeadJobs', options)]
+    const [selected, { dryRun, bound }] = [selectionOf(selection, decoder), lossOptionsOf('discardDeadJobs', options)]
     const queue = await findQueue(client, check.string('name', name))
-    if (dryRun === true) return discardLoss(queue, await countSelectedJobs(client, queue, selected))
-    return discardLoss(queue, (await discardSelectedJobs(client, queue.name, selected)).discarded)
+    if (!dryRun) return discardLoss(queue, (await discardSelectedJobs(client, queue.name, selected, { bound })).discarded)
+    const preview = await previewDeadJobs(client, queue, selected)
+    return { ...discardLoss(queue, preview.jobs), bound: preview.bound }
   })
 }
 
@@ -215,15 +237,19 @@ export async function resumeQueue(client: AdminClient, name: unknown): Promise<{
 
 export async function purgeQueue(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss> {
   const queue = check.string('name', name)
-  return dryRunOf('purgeQueue', options) === true ? countPurge(client, queue) : purgeNamedQueue(client, queue)
+  const { dryRun, bound } = lossOptionsOf('purgeQueue', options)
+  if (!dryRun) return purgeNamedQueue(client, queue, bound)
+  const preview = await previewPurge(client, queue)
+  return { ...preview.loss, bound: preview.bound }
 }
 
 export async function deleteQueue(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss> {
-  const dryRun = dryRunOf('deleteQueue', options)
+  const { dryRun, bound } = lossOptionsOf('deleteQueue', options)
   const plan = await planQueueDeletion(client, check.string('name', name))
   if (plan.warning !== undefined) process.emitWarning(plan.warning)
   const loss = await countTopicLoss(client, plan.topics)
-  if (dryRun === true) return loss
+  if (dryRun) return { ...loss, bound: countBound(loss, plan.topics) }
+  checkCountBound(bound, loss, plan.topics)
   await deletePlannedQueue(client, plan)
   return recountDeleted(client, plan.topics, loss)
 }

@@ -125,6 +125,11 @@ export interface AdminOptions {
 export interface LossOptions {
   /** Counts the records, and changes nothing. Default: false. */
   readonly dryRun?: boolean | undefined
+  /**
+   * The `bound` of a dry run, which limits the change to the records that it counted. A purge or a discard leaves later jobs. The other
+   * methods reject with `POLICY_VIOLATION` if the count has risen. Default: no limit.
+   */
+  readonly bound?: string | undefined
 }
 
 export interface RecordLoss {
@@ -138,6 +143,8 @@ export interface RecordLoss {
   /** The topics that lose records now, later or in an unknown amount. Null if some of the records belong to no known topic. */
   readonly affectedTopics: readonly string[] | null
   readonly message: string
+  /** Only from a dry run with {@link LossOptions}. Pass it to the real call. */
+  readonly bound?: string
 }
 
 /** The operations of the command line. They reject with an {@link OdradekError}. */
@@ -350,6 +357,8 @@ export interface ResetOptions {
   readonly topics?: readonly string[] | undefined
   /** Returns the changes without applying them. */
   readonly dryRun?: boolean | undefined
+  /** The result of a dry run. No offset goes beyond its `newOffset`, and no other partition changes. */
+  readonly bound?: readonly OffsetChange[] | undefined
 }
 
 export interface OffsetChange {

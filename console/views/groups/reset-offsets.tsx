@@ -37,8 +37,8 @@ export function ResetOffsets({ groupId, topics, onDone, onClose }: OffsetsDialog
   const arePartitionsValid = topic === '' || /^ *(\d{1,9}( *, *\d{1,9})*)? *$/.test(partitionsText)
   const partitions = partitionsText.trim() === '' ? undefined : partitionsText.split(',').map(Number)
   const body = { to, value, topics: topic === '' ? [] : [{ topic, partitions }] }
-  const send = (dryRun: boolean) =>
-    api<OffsetReset>('POST', apiPath('groups', groupId, 'reset'), { query: { dryRun: String(dryRun) }, body })
+  const send = (dryRun: boolean, bound?: OffsetReset['changes']) =>
+    api<OffsetReset>('POST', apiPath('groups', groupId, 'reset'), { query: { dryRun: String(dryRun) }, body: { ...body, bound } })
   if (isReviewing) {
     return (
       <ConfirmDialog
@@ -47,7 +47,7 @@ export function ResetOffsets({ groupId, topics, onDone, onClose }: OffsetsDialog
         danger
         preview={() => send(true)}
         impact={(it) => <Impact reset={it} />}
-        apply={() => send(false)}
+        apply={(it) => send(false, it.changes)}
         onDone={onDone}
         onClose={onClose}
       />

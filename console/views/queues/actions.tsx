@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { DiscardPreview, DiscardResult, JobSelection, QueueRetry, RetryResult } from '../../../src/admin/http/api/dead-jobs.ts'
 import type { QueuePurge, RetryNowPreview } from '../../../src/admin/http/api/queues.ts'
 import { api, apiPath } from '../../lib/api.ts'
-import { plural } from '../../lib/format.ts'
+import { plural, visible } from '../../lib/format.ts'
 import { ConfirmDialog, Notice, Text, Warnings } from '../../ui/index.ts'
 import { LossNotice } from '../lists/loss-notice.tsx'
 
@@ -26,8 +26,8 @@ export function ActionDialog({ name, action: { verb, selection: body }, onDone, 
   const common = { onClose, preview: <T,>() => api<T>('POST', path, { body, query: { dryRun: true } }) }
   const applyWith =
     <T,>(outcomeOf: (result: T) => VNode | null) =>
-    async () =>
-      onDone(outcomeOf(await api<T>('POST', path, { body })))
+    async ({ bound }: { readonly command: string; readonly bound?: string }) =>
+      onDone(outcomeOf(await api<T>('POST', path, { body, query: { bound } })))
   const isSingle = body !== undefined && 'ids' in body && body.ids.length === 1
   const jobs = isSingle ? 'job' : 'jobs'
   if (verb === 'retry')
@@ -80,7 +80,7 @@ export function ActionDialog({ name, action: { verb, selection: body }, onDone, 
         typeToConfirm={isSingle ? undefined : name}
         impact={(it) => (
           <>
-            <p>A discarded job is deleted, and cannot be retried.</p>
+            <p>A discarded job is deleted, and cannot be retried.{isSingle ? '' : ' Jobs that die after this count stay.'}</p>
             <LossNotice loss={it.loss} />
           </>
         )}
@@ -100,11 +100,14 @@ export function ActionDialog({ name, action: { verb, selection: body }, onDone, 
         impact={(it) => (
           <>
             <p>This deletes the waiting and delayed jobs, and can take several seconds. Running jobs continue, and dead jobs stay.</p>
+            <p>Jobs that are sent after this count stay. So do jobs that move into or out of a delay meanwhile.</p>
             <LossNotice loss={it.loss} />
           </>
         )}
         apply={applyWith<Pick<QueuePurge, 'loss'>>((it) => (
-          <Notice tone="info">{`Purged up to ${plural(it.loss.records, 'job')} of queue ${name}.`}</Notice>
+          <Notice tone="info" title={`Purged up to ${plural(it.loss.records, 'job')} of queue ${name}.`}>
+            {visible(it.loss.message)}
+          </Notice>
         ))}
       />
     )

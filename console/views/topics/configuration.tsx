@@ -5,7 +5,8 @@ import { api, apiPath } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { rights } from '../../lib/rights.ts'
 import { useQueryParam } from '../../lib/router.ts'
-import { Badge, Button, Card, Checkbox, ConfirmDialog, Loaded, SearchField, Table, Text, TextField } from '../../ui/index.ts'
+import { Badge, Button, Card, Checkbox, Loaded, SearchField, Table, Text, TextField } from '../../ui/index.ts'
+import { ConfirmLoss } from '../lists/confirm-loss.tsx'
 import { FormDialog } from '../lists/form-dialog.tsx'
 import { inUnits, PropertyChanges, sourceLabels, Value } from '../lists/properties.tsx'
 
@@ -82,8 +83,8 @@ function EditProperty({ topic, entry, onDone, onClose }: EditPropertyProps) {
   const [isRemoved, setRemoved] = useState(false)
   const [isReviewing, setReviewing] = useState(false)
   const body = isRemoved ? { delete: [name] } : { set: [{ name, value: value.trim() }] }
-  const send = (dryRun: boolean, allowLoss?: readonly string[]) =>
-    api<ConfigAlteration>('PATCH', apiPath('topics', topic, 'configs'), { query: { dryRun: String(dryRun) }, body: { ...body, allowLoss } })
+  const send = (dryRun: boolean, allowLoss?: readonly string[], bound?: string) =>
+    api<ConfigAlteration>('PATCH', apiPath('topics', topic, 'configs'), { query: { dryRun, bound }, body: { ...body, allowLoss } })
   if (!isReviewing) {
     return (
       <FormDialog title={`Edit ${name}`} isValid onReview={() => setReviewing(true)} onClose={onClose}>
@@ -93,12 +94,12 @@ function EditProperty({ topic, entry, onDone, onClose }: EditPropertyProps) {
     )
   }
   return (
-    <ConfirmDialog
+    <ConfirmLoss
       title={`Alter topic ${topic}`}
       confirmLabel="Apply change"
       preview={() => send(true)}
       impact={(it) => <PropertyChanges {...it} />}
-      apply={(it) => send(false, it.allowLoss)}
+      apply={(it, bound) => send(false, it.allowLoss, bound)}
       onDone={onDone}
       onClose={onClose}
     />

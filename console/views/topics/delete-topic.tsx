@@ -1,16 +1,17 @@
 import type { TopicDeletion } from '../../../src/admin/http/api/topic-changes.ts'
-import { api, apiPath } from '../../lib/api.ts'
+import { api, apiPath, type Query } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
-import { ConfirmDialog, Facts } from '../../ui/index.ts'
+import { Facts } from '../../ui/index.ts'
+import { ConfirmLoss } from '../lists/confirm-loss.tsx'
 import { known } from '../lists/known.tsx'
 import { LossNotice } from '../lists/loss-notice.tsx'
 import { AffectedGroups } from './affected-groups.tsx'
 
 export function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
-  const send = (query: Record<string, string>) => api<TopicDeletion>('DELETE', apiPath('topics', topic), { query })
+  const send = (query: Query) => api<TopicDeletion>('DELETE', apiPath('topics', topic), { query })
   return (
-    <ConfirmDialog
+    <ConfirmLoss
       title={`Delete topic ${topic}`}
       confirmLabel="Delete topic"
       danger
@@ -35,7 +36,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
           <AffectedGroups title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}:`} of={it} />
         </>
       )}
-      apply={({ topicId }) => send({ topicId })}
+      apply={({ topicId }, bound) => send({ topicId, bound })}
       onDone={() => navigate(href(['topics']))}
       onClose={onClose}
     />

@@ -5,21 +5,8 @@ import { useData } from '../../lib/data.ts'
 import { bytes, count, dateTime } from '../../lib/format.ts'
 import { rights } from '../../lib/rights.ts'
 import { href } from '../../lib/router.ts'
-import {
-  Button,
-  Card,
-  Checkbox,
-  ConfirmDialog,
-  Empty,
-  Facts,
-  Loaded,
-  Notice,
-  Page,
-  Table,
-  Text,
-  TextField,
-  Warnings,
-} from '../../ui/index.ts'
+import { Button, Card, Checkbox, Empty, Facts, Loaded, Notice, Page, Table, Text, TextField, Warnings } from '../../ui/index.ts'
+import { ConfirmLoss } from '../lists/confirm-loss.tsx'
 import { FormDialog } from '../lists/form-dialog.tsx'
 import { LossNotice } from '../lists/loss-notice.tsx'
 
@@ -131,7 +118,7 @@ function RestoreTopic({
         <Checkbox label="Accept missing records or offsets (--allow-loss)" checked={allowDataLoss} onValue={setAllowDataLoss} />
       </FormDialog>
       {isReviewing && (
-        <ConfirmDialog<TopicRestore & { command: string }>
+        <ConfirmLoss<TopicRestore & { command: string; bound: string }>
           title={title}
           confirmLabel="Restore topic"
           danger={body.replace || allowDataLoss}
@@ -162,8 +149,10 @@ function RestoreTopic({
               </>
             )
           }
-          apply={({ replacedId, allowLoss }) =>
-            api<TopicRestore>('POST', path, { body: { ...body, allowDataLoss: undefined, replacedId, allowLoss } }).then(onRestored)
+          apply={({ replacedId, allowLoss }, bound) =>
+            api<TopicRestore>('POST', path, { query: { bound }, body: { ...body, allowDataLoss: undefined, replacedId, allowLoss } }).then(
+              onRestored,
+            )
           }
           onClose={() => setReviewing(false)}
         />

@@ -86,6 +86,20 @@ export async function planReset(
   return { groupId, ...(share || group?.type === 'share' ? { isShare: true } : {}), changes }
 }
 
+/** Limits a new plan to its preview: no partition skips more records than that showed, and no further partition changes. */
+export function withinPreview(
+  plan: ResetPlan,
+  previewed: readonly (TopicPartition & { readonly newOffset: Offset })[] | undefined,
+): ResetPlan {
+  if (previewed === undefined) return plan
+  const limits = new Map(previewed.map((it) => [nameOf(it), it.newOffset]))
+  const changes = plan.changes.flatMap((it) => {
+    const limit = limits.get(nameOf(it))
+    return limit === undefined ? [] : { ...it, newOffset: Math.max(it.logStartOffset, Math.min(it.newOffset, limit)) }
+  })
+  return { ...plan, changes }
+}
+
 /** Plans to skip the group's next record in one partition, which must be at `offset`. The plan is empty if the group is past that record. */
 export async function planSkip(
   client: AdminClient,

@@ -1,5 +1,6 @@
 // Interprets the records of a queue's dead-letter topic. Listing, retrying and discarding share these rules.
 import type { Clock } from '../../base/ports.ts'
+import type { Offset } from '../../base/units.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../../client/records/topic-record.ts'
 import type { RetryProgress } from '../../network/client/queue-retry.ts'
 import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
@@ -111,6 +112,11 @@ export function errorOf(record: ConsumedRecord): string {
 
 export function isMoved(record: ConsumedRecord): boolean {
   return contextOf(record, movedField) !== undefined
+}
+
+/** The letter's offset before the latest compaction that has moved it. */
+export function previousOffsetOf(record: ConsumedRecord): Offset {
+  return Number(contextOf(record, movedField) ?? record.offset)
 }
 
 /** The copy that keeps a job dead when the committed offset passes its letter. */

@@ -5,7 +5,9 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { jobHeaders } from '../../protocol/queues/job-timers.ts'
 import { abbreviated } from '../abbreviated.ts'
+import { type LossBound, offsetBound } from '../loss/bound.ts'
 import { lossOf, type RecordLoss } from '../loss/record-loss.ts'
+import { describeTopic } from '../topics.ts'
 import { awaitMarkers, countDeadJobs, type DeadRange, deadRanges } from './dead-jobs.ts'
 import { contextOf, type DeadLetter, DeadLetterReader, type DeadSelection, errorOf, headerOf } from './dead-letter.ts'
 import { type JobContent, PageBudget, type PageOptions, parseCursor } from './job-page.ts'
@@ -66,6 +68,18 @@ export async function countSelectedJobs(client: AdminClient, queue: Queue, selec
   let count = 0
   while ((await letters.next()).done !== true) count += 1
   return count
+}
+
+/** The offsets are read first, so that the count includes every selected job below them. */
+export async function previewDeadJobs(
+  client: AdminClient,
+  queue: Queue,
+  selection: DeadSelection,
+): Promise<{ jobs: number; bound: LossBound }> {
+  const { id } = await describeTopic(client, queue.deadLetterTopic)
+  const endOffsets = (await deadRanges(client, queue)).toSorted((a, b) => a.partition - b.partition).map((it) => it.endOffset)
+  const jobs = await countSelectedJobs(client, queue, selection)
+  return { jobs, bound: offsetBound([{ id, records: jobs, endOffsets }]) }
 }
 
 export function discardLoss({ deadLetterTopic }: Queue, jobs: number): RecordLoss {

@@ -16,10 +16,11 @@ import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../c
 import { retryIdOf } from '../../protocol/queues/layout.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { counted } from '../counted.ts'
+import { type CountedTopic, limitOf, type LossBound, readOffsetBound } from '../loss/bound.ts'
 import { deleteRecords } from '../records/delete-records.ts'
 import { describeTopic } from '../topics.ts'
 import { awaitMarkers, brokersKeepHandled, countOf, type DeadRange, deadRanges, keepOffset } from './dead-jobs.ts'
-import { contextOf, type DeadLetter, DeadLetterReader, type DeadSelection, isMoved, movedLetter } from './dead-letter.ts'
+import { contextOf, type DeadLetter, DeadLetterReader, type DeadSelection, isMoved, movedLetter, previousOffsetOf } from './dead-letter.ts'
 import { countSelectedJobs } from './list-dead-jobs.ts'
 import { findQueue, formerNamesOf, type Queue } from './queue.ts'
 import { fitsMetadata, metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
@@ -36,11 +37,15 @@ export interface RetriedQueue extends Queue {
 
 export interface RetryOptions {
   readonly selection?: DeadSelection
+  /** From `previewDeadJobs`. Jobs that died after that preview stay dead. */
+  readonly bound?: LossBound | undefined
   /** Leaves no handled letter behind a dead one, also none of an earlier run. */
   readonly compact?: boolean | undefined
   readonly onProgress?: (retried: number, total: number) => void
   readonly transactionJobsMax?: number
 }
+
+type RunOptions = RetryOptions & { readonly previewed?: CountedTopic | undefined }
 
 type Action = 'retry' | 'discard'
 
@@ -70,21 +75,22 @@ export async function discardDeadJobs(
   client: AdminClient,
   name: string,
   selection: DeadSelection,
-  { compact }: Pick<RetryOptions, 'compact'> = {},
+  { compact, bound }: Pick<RetryOptions, 'compact' | 'bound'> = {},
 ): Promise<Queue & { discarded: number }> {
-  const { deadLetterTopic, done } = await runAction(client, name, 'discard', { selection, compact })
+  const { deadLetterTopic, done } = await runAction(client, name, 'discard', { selection, compact, bound })
   return { name, deadLetterTopic, discarded: done }
 }
 
 async function runAction(client: AdminClient, name: string, action: Action, options: RetryOptions): Promise<Queue & Counts> {
   const { deadLetterTopic } = await findQueue(client, name)
-  const { selection = 'all' } = options
+  const { selection = 'all', bound } = options
+  const previewed = bound === undefined ? undefined : await previewedLetters(client, deadLetterTopic, bound)
   if (selection !== 'all' && (await countSelectedJobs(client, { name, deadLetterTopic }, selection)) === 0 && options.compact !== true)
     return { name, deadLetterTopic, done: 0, foreign: 0, withoutCopy: 0 }
   const partitionCount = (await describeTopic(client, name)).partitions.length
   // A cancelled run still ends its transaction.
   const writer = client.fork()
-  const run = new RetryRun(client, writer, { name, deadLetterTopic }, partitionCount, action, options)
+  const run = new RetryRun(client, writer, { name, deadLetterTopic }, partitionCount, action, { ...options, previewed })
   const sizeAdvice = `Raise the max.message.bytes of topic ${name}, and retry again`
   try {
     await run.retryAll()
@@ -102,6 +108,11 @@ async function runAction(client: AdminClient, name: string, action: Action, opti
   if (run.tooLarge.size === 0) return { name, deadLetterTopic, ...run.counts }
   const outcome = `Retried ${counted(run.counts.done, 'dead job')} of queue ${name}, and left ${counted(run.tooLarge.size, 'oversized job')}`
   throw new AdminError('MESSAGE_TOO_LARGE', `${outcome} in ${deadLetterTopic}. ${sizeAdvice}.`)
+}
+
+async function previewedLetters(client: AdminClient, deadLetterTopic: string, bound: LossBound): Promise<CountedTopic | undefined> {
+  const topic = await describeTopic(client, deadLetterTopic)
+  return readOffsetBound(bound, topic).get(topic.id)
 }
 
 /** The state of a dead-letter partition that outlasts a pass. */
@@ -127,9 +138,9 @@ class RetryRun {
   private readonly queue: Queue
   private readonly partitionCount: number
   private readonly action: Action
-  private readonly options: RetryOptions
+  private readonly options: RunOptions
 
-  constructor(client: AdminClient, writer: AdminClient, queue: Queue, partitionCount: number, action: Action, options: RetryOptions) {
+  constructor(client: AdminClient, writer: AdminClient, queue: Queue, partitionCount: number, action: Action, options: RunOptions) {
     this.client = client
     this.writer = writer
     this.transactions = new RetryTransactions(writer, retryIdOf(queue.name))
@@ -235,8 +246,7 @@ class RetryRun {
           deletableEnd = Math.min(deletableEnd, record.offset)
           continue
         }
-        // Another run's compaction may have moved a letter since the first pass.
-        const isSelected = letter.isSelected && (record.offset < state.selectedBelow || isMoved(record))
+        const isSelected = letter.isSelected && this.covers(record, state)
         if (letter.isDead && !isSelected && !state.isCompacting) {
           scan.onKept(record.offset)
           continue
@@ -269,6 +279,13 @@ class RetryRun {
         throw error instanceof AdminError && error.code === 'OFFSET_OUT_OF_RANGE' ? truncatedError(range) : error
       },
     )
+  }
+
+  /** Whether the letter was dead at the preview, or else in the first pass. A compaction may have moved it since. */
+  private covers(record: ConsumedRecord, { selectedBelow }: PartitionRun): boolean {
+    const { previewed } = this.options
+    if (previewed === undefined) return record.offset < selectedBelow || isMoved(record)
+    return Math.min(record.offset, previousOffsetOf(record)) < limitOf(previewed, record.partition)
   }
 
   /** Rejects as a coordinator with a lower `offset.metadata.max.bytes` does. */

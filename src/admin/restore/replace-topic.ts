@@ -5,6 +5,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { isRestoredFrom } from '../../protocol/restored-topic-id.ts'
 import { briefWait } from '../brief-wait.ts'
+import { checkCountBound, type LossBound } from '../loss/bound.ts'
 import { isHarmless, lossOf, type RecordLoss } from '../loss/record-loss.ts'
 import { brokerLayers, deletedRetentionKey } from '../loss/setting-loss.ts'
 import { orReason } from '../loss/stored-records.ts'
@@ -17,6 +18,8 @@ import { existingTopic, type RestoredTopic, type RestoreOptions, restoreTopic } 
 export interface ReplaceOptions extends RestoreOptions {
   /** Replaces an existing topic, and then restores that topic under this name. */
   readonly keepAs?: string | undefined
+  /** The `countBound` of the preview's loss. `replacedId` identifies the topic. */
+  readonly bound?: LossBound | undefined
 }
 
 export interface Replacement extends RestoredTopic {
@@ -43,6 +46,7 @@ export async function restoreAndCount(client: AdminClient, deletedName: string, 
     existing === undefined || isRestoredFrom(existing.topicId, deletedName, options.id) ? [] : await describeTopics(client, [name])
   if (keepAs !== undefined && replaced.length > 0) await checkCanKeep(client, name, keepAs)
   const before = await countTopicLoss(client, keepAs === undefined ? replaced : [], { effect })
+  checkCountBound(options.bound, before)
   const replacedId = options.replacedId === undefined ? (replaced[0]?.id ?? null) : options.replacedId
   const restored = await restoreTopic(client, deletedName, { ...options, replace, ...(replace && { replacedId, replacedLoss: before }) })
   if (keepAs !== undefined) return { ...restored, loss: before, keptAs: await keep(client, restored, replaced[0], keepAs, options) }

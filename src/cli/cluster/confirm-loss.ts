@@ -19,7 +19,8 @@ interface LossQuestion {
 /**
  * Prints the count to stderr, also with `--yes` and without a terminal, and asks. Returns the latest count, or throws if the user declines.
  * Without a terminal, a loss needs `--yes`, or its name in `--allow-loss`.
- * Pass a function if producers can add records while the question is open. A higher count is then confirmed once more, but only once,
+ * Pass a function if the change cannot spare the records that arrive while the question is open.
+ * A higher count is then confirmed once more, but only once,
  * because a running producer raises it each time.
  */
 export async function confirmLoss(

@@ -62,10 +62,12 @@ export async function update(context: Context, name: string, flags: MirrorFlags)
 }
 
 async function confirmUnkept(context: Context, name: string): Promise<RecordLoss> {
-  const { link, topics } = selectLink(await read(context), name)
-  const loss = unkeptLoss(link.keepsDeletedRecords ? topics : [])
+  const count = async (): Promise<RecordLoss> => {
+    const { link, topics } = selectLink(await read(context), name)
+    return unkeptLoss(link.keepsDeletedRecords ? topics : [])
+  }
   const question = `Delete the records of link ${name} that its source no longer has?`
-  return confirmLoss(context, loss, { question, dryRun: false, onlyForLoss: true })
+  return confirmLoss(context, count, { question, dryRun: false, onlyForLoss: true })
 }
 
 export async function list(context: Context): Promise<void> {

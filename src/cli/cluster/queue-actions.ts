@@ -1,3 +1,4 @@
+import { checkSameTopics } from '../../admin/loss/bound.ts'
 import { countTopicLoss, recountDeleted } from '../../admin/loss/topic-loss.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
@@ -120,6 +121,8 @@ export async function remove(context: Context, name: string, { dryRun }: DryRunF
   const question = `Delete queue ${name} with all its jobs?`
   let loss = await confirmLoss(context, () => countTopicLoss(client, plan.topics), { subject: name, question, dryRun })
   if (!dryRun) {
+    const previewedIds = plan.topics.map((it) => it.id)
+    if (context.asks) checkSameTopics(previewedIds, (await planQueueDeletion(client, name)).topics)
     await deleteQueue(client, plan)
     loss = noteFinalLoss(context, loss, await recountDeleted(client, plan.topics, loss))
   }

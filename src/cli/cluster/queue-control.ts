@@ -1,7 +1,7 @@
 // The commands that control the flow of a queue's jobs.
 import { counted } from '../../admin/counted.ts'
 import { setQueuePaused } from '../../admin/queues/pause-queue.ts'
-import { countPurge, purgeQueue } from '../../admin/queues/purge-queue.ts'
+import { previewPurge, purgeQueue } from '../../admin/queues/purge-queue.ts'
 import { previewRetryNow, retryNow } from '../../admin/queues/retry-now.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import type { Context } from './context.ts'
@@ -31,10 +31,14 @@ export async function runRetrying(context: Context, name: string, { dryRun }: Dr
 export async function purge(context: Context, name: string, { dryRun }: DryRunFlags): Promise<void> {
   const { client } = context
   const question = `Delete all waiting and delayed jobs of queue ${name}?`
-  let loss = await confirmLoss(context, () => countPurge(client, name), { subject: name, question, dryRun })
+  const preview = await previewPurge(client, name)
+  let loss = await confirmLoss(context, preview.loss, { subject: name, question, dryRun })
   if (!dryRun) {
-    context.progress(`Purging queue ${name}. Jobs that are sent meanwhile may be deleted too.`)
-    loss = noteFinalLoss(context, loss, await purgeQueue(client, name))
+    context.progress(`Purging queue ${name}.`)
+    // A flag confirms no count. A script expects an empty queue, although delayed jobs move beyond the bound while the movers stop.
+    const purged = await purgeQueue(client, name, context.asks ? preview.bound : undefined)
+    if (context.asks && purged.message !== loss.message) context.note(purged.message)
+    loss = context.asks ? purged : noteFinalLoss(context, loss, purged)
   }
   context.print({ name, purged: !dryRun, loss }, () => [`${dryRun ? 'Would purge' : 'Purged'} queue ${name}. Dead jobs stay.`])
 }

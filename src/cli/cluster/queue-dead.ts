@@ -1,10 +1,10 @@
 // The commands for dead jobs: `queue dead`, `queue retry` and `queue discard`.
 import type { DeadSelection } from '../../admin/queues/dead-letter.ts'
-import { countSelectedJobs, type DeadJob, discardLoss, listDeadJobs } from '../../admin/queues/list-dead-jobs.ts'
+import { countSelectedJobs, type DeadJob, discardLoss, listDeadJobs, previewDeadJobs } from '../../admin/queues/list-dead-jobs.ts'
 import { findQueue } from '../../admin/queues/queue.ts'
 import { discardDeadJobs, retryQueue } from '../../admin/queues/retry-queue.ts'
 import type { RecordDecoder } from '../../client/records/decoded-record.ts'
-import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
+import { confirmLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 import { decoderFor } from './record-decoder.ts'
@@ -78,11 +78,10 @@ export async function discard(context: Context, name: string, ids: readonly stri
   if ((selection === 'all') !== (flags.all === true))
     throw usageError('Select the dead jobs in one way: by ids, with --match, or with --all.')
   const queue = await findQueue(client, name)
-  const count = async () => discardLoss(queue, await countSelectedJobs(client, queue, selection))
+  const { jobs, bound } = await previewDeadJobs(client, queue, selection)
   const question = `Discard these dead jobs of queue ${name}?`
-  let loss = onlyCompacts ? discardLoss(queue, 0) : await confirmLoss(context, count, { subject: name, question, dryRun })
-  if (!dryRun)
-    loss = noteFinalLoss(context, loss, discardLoss(queue, (await discardDeadJobs(client, name, selection, { compact })).discarded))
+  if (!onlyCompacts) await confirmLoss(context, discardLoss(queue, jobs), { subject: name, question, dryRun })
+  const loss = discardLoss(queue, dryRun ? jobs : (await discardDeadJobs(client, name, selection, { compact, bound })).discarded)
   context.print({ name, discarded: dryRun ? 0 : loss.records, loss }, () => [
     `${dryRun ? 'Would discard up to' : 'Discarded'} ${counted(loss.records, 'dead job')} of queue ${name}.`,
     ...(compact ? [`${dryRun ? 'Would compact' : 'Compacted'} its dead letters in ${queue.deadLetterTopic}.`] : []),

@@ -112,6 +112,9 @@ export function remove(
     await context.confirm(permanent ? `Permanently delete ${target}? Records that use it may become unreadable.` : `Delete ${target}?`, {
       optional: !permanent,
     })
+    const mayHaveGrown = context.asks && version === undefined
+    if (mayHaveGrown && (await unlessMissing(client.versions(subject, { deleted: permanent })))?.some((it) => !versions.includes(it)))
+      throw new CommandError(`Subject ${subject} has got a new version meanwhile. Nothing was changed. Repeat the command.`)
     if (versions.some((it) => active.includes(it))) await client.remove(subject, { version })
     if (permanent) await client.remove(subject, { version, permanent })
     print(permanent ? `Permanently deleted ${target}.` : `Soft-deleted ${target}. Existing records stay readable.`)

@@ -1,3 +1,4 @@
+import { checkSameTopics } from '../../admin/loss/bound.ts'
 import { countTopicLoss, deletionEffect, recountDeleted } from '../../admin/loss/topic-loss.ts'
 import { changeConfigs } from '../../admin/propagation.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
@@ -208,6 +209,16 @@ async function removeAll(
     onlyForLoss: found.length === 0,
   })
   if (!flags.dryRun && found.length > 0) {
+    const previewedIds = topics.map((it) => it.id)
+    if (context.asks)
+      checkSameTopics(
+        previewedIds,
+        await existingTopics(
+          context,
+          topics.map((it) => it.name),
+          { ifExists: true },
+        ),
+      )
     for (const [at, topic] of topics.entries()) {
       await deleteTopic(context.client, topic, { purge }).catch((error: unknown) => {
         if (at > 0) context.note(`Deleted before the failure: ${found.slice(0, at).join(', ')}.`)

@@ -75,7 +75,7 @@ async function abortInPartition(context: Context, request: AbortRequest, dryRun:
   context.note('Warning: after the abort, read_committed consumers never receive these records, even if the producer once committed them.')
   if (fenced !== null) context.note(`The abort also fences producer ${fenced.transactionalId}. If it is running, it must be restarted.`)
   const preview = table(producerColumns, [producerCells(transaction)])
-  const loss = await confirmLoss(context, await countAbortLoss(context.client, [request]), {
+  const loss = await confirmLoss(context, () => countAbortLoss(context.client, [request]), {
     question: `Abort ${subject}?`,
     dryRun,
     preview,

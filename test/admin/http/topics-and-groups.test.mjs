@@ -34,7 +34,7 @@ async function runCommand({ command }) {
   const [, ...args] = execFileSync('sh', ['-c', `printf '%s\\0' ${command}`], { encoding: 'utf8' })
     .split('\0')
     .slice(0, -1)
-  const result = await runCli(args)
+  const result = await runCli(args, { isTTY: true, input: 'y\n' })
   assert.equal(result.status, 0, `${command}: ${result.stderr}`)
 }
 

@@ -8,7 +8,7 @@ import { acceptedLoss, changesOf, configAlteration, configChanges, impactOf } fr
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireLoginIfSecured } from './permissions.ts'
-import { recordLoss } from './record-loss.ts'
+import { recordLoss, refusingQuery } from './record-loss.ts'
 import { change, described, integerParam, route, type Shape } from './route.ts'
 
 const brokerConfigs = v.object({
@@ -73,6 +73,7 @@ export const brokerConfigRoutes = [
     method: 'PATCH',
     path: '/broker-configs',
     summary: 'Set or remove dynamic properties of one broker or of all. Secrets are refused.',
+    query: refusingQuery,
     body: brokerChanges,
     audit: ({ body }) =>
       [
@@ -88,9 +89,9 @@ export const brokerConfigRoutes = [
       const changes = await describeBrokerChanges(context.admin, resource)
       return { command: commandOf(context, body), changes, ...(await impactOf(context.admin, resource, body.allowLoss)) }
     },
-    async apply(context, { body }) {
+    async apply(context, { query: { bound }, body }) {
       const resource = await resourceOf(context, body)
-      const { loss } = await acceptedLoss(context.admin, resource, body.allowLoss)
+      const { loss } = await acceptedLoss(context.admin, resource, body.allowLoss, bound)
       await changeConfigs(context.admin, resource)
       return { broker: body.broker, loss }
     },

@@ -4,10 +4,11 @@ import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import type { ConfigChange, ResourceChanges } from '../../../network/client/configs.ts'
 import { settingOf } from '../../../client/arguments/values.ts'
+import { checkCountBound, countBound, type LossBound } from '../../loss/bound.ts'
 import { consentOf, decideConsent } from '../../loss/consent.ts'
 import { countSettingLoss, settingSubject } from '../../loss/setting-loss.ts'
 import { previewSettings } from '../../setting-preview.ts'
-import { lossNames, neededLossNames, recordLoss } from './record-loss.ts'
+import { lossNames, neededLossNames, previewedBound, recordLoss } from './record-loss.ts'
 import { protocolText, type Shape } from './route.ts'
 
 export const settings = v.optional(v.array(v.object({ name: protocolText, value: v.union([protocolText, v.number(), v.boolean()]) })), [])
@@ -25,6 +26,7 @@ export const configAlteration = v.object({
   warnings: v.array(v.string()),
   loss: recordLoss,
   allowLoss: neededLossNames,
+  bound: previewedBound,
 })
 export type ConfigAlteration = Shape<typeof configAlteration>
 
@@ -44,11 +46,17 @@ export function changesOf(body: Shape<typeof configChanges>): ConfigChange[] {
   return changes
 }
 
-/** Counts the loss, and refuses one that the request's names do not cover. A request without names asks for its loss. */
-export async function acceptedLoss(admin: AdminClient, resource: ResourceChanges, allowLoss: readonly string[] | undefined) {
+/** Counts the loss, and refuses one that the request's names or bound do not cover. A request without names asks for its loss. */
+export async function acceptedLoss(
+  admin: AdminClient,
+  resource: ResourceChanges,
+  allowLoss: readonly string[] | undefined,
+  bound?: LossBound,
+) {
   const loss = await countSettingLoss(admin, resource)
+  checkCountBound(bound, loss)
   const { refused, needed } = decideConsent(consentOf(allowLoss), [{ subject: settingSubject(resource), loss, isAsked: true }])
-  if (refused.length === 0) return { loss, allowLoss: needed }
+  if (refused.length === 0) return { loss, allowLoss: needed, bound: countBound(loss) }
   throw new AdminError(
     'POLICY_VIOLATION',
     `${loss.message} Nothing was changed. Review the change again, or add ${needed.join(', ')} to allowLoss.`,

@@ -1,14 +1,14 @@
 import { retryIdOf } from '../../../protocol/queues/layout.ts'
 import * as v from 'valibot'
 import type { DeadSelection } from '../../queues/dead-letter.ts'
-import { countSelectedJobs, discardLoss, listDeadJobs } from '../../queues/list-dead-jobs.ts'
+import { discardLoss, listDeadJobs, previewDeadJobs } from '../../queues/list-dead-jobs.ts'
 import { findQueue } from '../../queues/queue.ts'
 import { discardDeadJobs, retryQueue } from '../../queues/retry-queue.ts'
 import { commandLine, withOperand } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireOnTopic } from './permissions.ts'
-import { recordLoss } from './record-loss.ts'
+import { previewedBound, recordLoss, sparingQuery } from './record-loss.ts'
 import { decoderOf, externalUrls } from './registry-access.ts'
 import { change, described, integerParam, protocolText, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
@@ -59,7 +59,7 @@ const deadJobPage = v.object({
 })
 export type DeadJobPage = Shape<typeof deadJobPage>
 
-const queueRetry = v.object({ command: v.string(), ...names, dead: described(v.number(), 'An upper bound.') })
+const queueRetry = v.object({ command: v.string(), ...names, dead: described(v.number(), 'An upper bound.'), bound: previewedBound })
 export type QueueRetry = Shape<typeof queueRetry>
 
 const retryResult = v.object({
@@ -70,7 +70,7 @@ const retryResult = v.object({
 })
 export type RetryResult = Shape<typeof retryResult>
 
-const discardPreview = v.object({ command: v.string(), loss: recordLoss })
+const discardPreview = v.object({ command: v.string(), loss: recordLoss, bound: previewedBound })
 export type DiscardPreview = Shape<typeof discardPreview>
 
 const discardResult = v.object({ ...names, discarded: v.number(), loss: recordLoss })
@@ -130,17 +130,19 @@ export const deadJobRoutes = [
     path: '/queues/{queue}/retry',
     summary: 'Send the dead jobs of a queue again: all, or those that the body selects.',
     params,
+    query: sparingQuery,
     body: v.optional(v.union([...selectionBody.options, v.strictObject({})], 'It can have one of ids, match and all')),
     audit: ({ body }) => auditText(body),
     impact: queueRetry,
     response: retryResult,
     preview: async (context, { params: { queue: name }, body }) => {
       const { queue, selection, command } = await plan(context, 'retry', name, body)
-      return { command, ...queue, dead: await countSelectedJobs(context.admin, queue, selection) }
+      const { jobs, bound } = await previewDeadJobs(context.admin, queue, selection)
+      return { command, ...queue, dead: jobs, bound }
     },
-    apply: async (context, { params: { queue }, body }) => {
+    apply: async (context, { params: { queue }, query: { bound }, body }) => {
       const { selection } = await plan(context, 'retry', queue, body)
-      return retryQueue(context.admin, queue, { selection })
+      return retryQueue(context.admin, queue, { selection, bound })
     },
   }),
   change({
@@ -149,17 +151,19 @@ export const deadJobRoutes = [
     path: '/queues/{queue}/discard',
     summary: 'Delete the dead jobs that the body selects.',
     params,
+    query: sparingQuery,
     body: selectionBody,
     audit: ({ body }) => auditText(body),
     impact: discardPreview,
     response: discardResult,
     preview: async (context, { params: { queue: name }, body }) => {
       const { queue, selection, command } = await plan(context, 'discard', name, body)
-      return { command, loss: discardLoss(queue, await countSelectedJobs(context.admin, queue, selection)) }
+      const { jobs, bound } = await previewDeadJobs(context.admin, queue, selection)
+      return { command, loss: discardLoss(queue, jobs), bound }
     },
-    apply: async (context, { params: { queue }, body }) => {
+    apply: async (context, { params: { queue }, query: { bound }, body }) => {
       const { selection } = await plan(context, 'discard', queue, body)
-      const result = await discardDeadJobs(context.admin, queue, selection)
+      const result = await discardDeadJobs(context.admin, queue, selection, { bound })
       return { ...result, loss: discardLoss(result, result.discarded) }
     },
   }),

@@ -1,11 +1,12 @@
 // The deleted topics whose logs the brokers still keep.
 import * as v from 'valibot'
+import { countBound } from '../../loss/bound.ts'
 import { allowLossFlag } from '../../loss/consent.ts'
 import { listDeletedTopics } from '../../restore/deleted-topics.ts'
 import { type Replacement, restoreAndCount } from '../../restore/replace-topic.ts'
 import { restoreWarnings } from '../../restore/warnings.ts'
 import { commandLine, withOperand } from './command.ts'
-import { lossNames, neededLossNames, recordLoss } from './record-loss.ts'
+import { lossNames, neededLossNames, previewedBound, recordLoss, refusingQuery } from './record-loss.ts'
 import { change, described, route, type Route, type Shape } from './route.ts'
 import { topicName, topicParams } from './topics.ts'
 
@@ -103,17 +104,22 @@ export const deletedTopicRoutes: readonly Route[] = [
     path: '/deleted-topics/{topic}/restore',
     summary: 'Restore a deleted topic with its records, settings and committed offsets.',
     params: topicParams,
+    query: refusingQuery,
     body: restoreRequest,
     audit: ({ body }) => [...optionsOf(body), ...(body.allowDataLoss ? ['allowDataLoss'] : [])].join(' '),
-    impact: v.object({ command: v.string(), ...restoredTopic.entries }),
+    impact: v.object({ command: v.string(), ...restoredTopic.entries, bound: previewedBound }),
     response: restoredTopic,
     preview: async (context, { params: { topic }, body }) => {
       const allowLoss = body.allowLoss ?? body.allowDataLoss
       const summary = summaryOf(await restoreAndCount(context.admin, topic, { ...body, allowLoss, dryRun: true }))
       const options = optionsOf({ ...body, allowLoss: allowLoss === false ? [] : [...summary.allowLoss] })
-      return { command: commandLine(context, ['topic', 'restore', ...withOperand(topic, options)]), ...summary }
+      return {
+        command: commandLine(context, ['topic', 'restore', ...withOperand(topic, options)]),
+        ...summary,
+        bound: countBound(summary.loss),
+      }
     },
-    apply: async ({ admin }, { params, body }) =>
-      summaryOf(await restoreAndCount(admin, params.topic, { ...body, allowLoss: body.allowLoss ?? body.allowDataLoss })),
+    apply: async ({ admin }, { params, query: { bound }, body }) =>
+      summaryOf(await restoreAndCount(admin, params.topic, { ...body, bound, allowLoss: body.allowLoss ?? body.allowDataLoss })),
   }),
 ]

@@ -9,7 +9,7 @@ import { deleteOffsets } from '../../groups/delete-offsets.ts'
 import { describeGroup } from '../../groups/describe-group.ts'
 import { committedOffsets, describeGroupWithLag } from '../../groups/group-lag.ts'
 import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
-import { applyReset, planReset, planSkip, type ResetPlan } from '../../groups/reset-offsets.ts'
+import { applyReset, planReset, planSkip, type ResetPlan, withinPreview } from '../../groups/reset-offsets.ts'
 import { stringBytesMax } from '../../../protocol/writer.ts'
 import { commandLine, withOperand } from './command.ts'
 import { accepted } from './input.ts'
@@ -102,6 +102,14 @@ const resetRequest = v.object({
       integerField(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
       'The offset, the time in milliseconds since 1970, the number to add to each committed offset, or the `nextOffset` to skip.',
     ),
+  ),
+  bound: described(
+    v.optional(
+      v.array(
+        v.object({ topic: topicName, partition: integerField(...ranges.partition), newOffset: integerField(0, Number.MAX_SAFE_INTEGER) }),
+      ),
+    ),
+    "The preview's `changes`. No offset goes beyond its `newOffset`, and no other partition changes.",
   ),
   topic: misspellingOf('topics'),
   topics: v.optional(
@@ -216,7 +224,7 @@ export const groupRoutes = [
       }
     },
     apply: async ({ admin }, { params: { groupId }, body }) => {
-      const reset = await plan(admin, groupId, body)
+      const reset = withinPreview(await plan(admin, groupId, body), body.bound)
       await applyReset(admin, reset)
       return resultOf(reset)
     },

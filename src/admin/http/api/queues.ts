@@ -2,18 +2,19 @@ import * as v from 'valibot'
 import { stallReasons } from '../../../protocol/share-status-fields.ts'
 import { rateLimitRanges, rateLimitText } from '../../../config/queue-rate-limit.ts'
 import { longDurationMsMax, ranges } from '../../../client/arguments/values.ts'
+import { checkCountBound, countBound } from '../../loss/bound.ts'
 import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { createQueue } from '../../queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../../queues/delete-queue.ts'
 import { describeQueue, listQueues } from '../../queues/describe-queue.ts'
 import { previewRetryNow, retryNow } from '../../queues/retry-now.ts'
 import { setQueuePaused } from '../../queues/pause-queue.ts'
-import { countPurge, purgeQueue } from '../../queues/purge-queue.ts'
+import { previewPurge, purgeQueue } from '../../queues/purge-queue.ts'
 import { findQueue } from '../../queues/queue.ts'
 import { commandLine, withOperand } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { requireOnTopic } from './permissions.ts'
-import { recordLoss } from './record-loss.ts'
+import { previewedBound, recordLoss, refusingQuery, sparingQuery } from './record-loss.ts'
 import { change, described, integerField, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
 
@@ -112,7 +113,7 @@ const creation = v.object({
 })
 const deletion = v.object({ name: v.string(), topics: v.array(v.string()), loss: recordLoss, warning })
 
-const queuePurge = v.object({ command: v.string(), loss: recordLoss })
+const queuePurge = v.object({ command: v.string(), loss: recordLoss, bound: previewedBound })
 export type QueuePurge = Shape<typeof queuePurge>
 
 /** `maxBackoffMs` becomes `--max-backoff`. */
@@ -195,14 +196,17 @@ export const queueRoutes = [
     path: '/queues/{queue}',
     summary: 'Delete a queue that has no workers, with all its jobs.',
     params,
-    impact: v.object({ command: v.string(), ...deletion.entries }),
+    query: refusingQuery,
+    impact: v.object({ command: v.string(), ...deletion.entries, bound: previewedBound }),
     response: deletion,
-    preview: async (context, { params: { queue } }) => ({
-      command: commandLine(context, ['queue', 'delete', ...withOperand(queue)]),
-      ...(await planDeletion(context, queue)).result,
-    }),
-    apply: async (context, { params: { queue } }) => {
+    preview: async (context, { params: { queue } }) => {
       const { plan, result } = await planDeletion(context, queue)
+      const command = commandLine(context, ['queue', 'delete', ...withOperand(queue)])
+      return { command, ...result, bound: countBound(result.loss, plan.topics) }
+    },
+    apply: async (context, { params: { queue }, query: { bound } }) => {
+      const { plan, result } = await planDeletion(context, queue)
+      checkCountBound(bound, result.loss, plan.topics)
       await deleteQueue(context.admin, plan)
       return { ...result, loss: await recountDeleted(context.admin, plan.topics, result.loss) }
     },
@@ -229,12 +233,13 @@ export const queueRoutes = [
     path: '/queues/{queue}/purge',
     summary: 'Delete the waiting and delayed jobs of a queue.',
     params,
+    query: sparingQuery,
     impact: queuePurge,
     response: v.object({ loss: recordLoss }),
     preview: async (context, { params: { queue } }) => {
       requireOnTopic(context, 'DELETE', queue, `purge queue ${queue}`)
-      return { command: commandLine(context, ['queue', 'purge', ...withOperand(queue)]), loss: await countPurge(context.admin, queue) }
+      return { command: commandLine(context, ['queue', 'purge', ...withOperand(queue)]), ...(await previewPurge(context.admin, queue)) }
     },
-    apply: async ({ admin }, { params: { queue } }) => ({ loss: await purgeQueue(admin, queue) }),
+    apply: async ({ admin }, { params: { queue }, query: { bound } }) => ({ loss: await purgeQueue(admin, queue, bound) }),
   }),
 ]

@@ -21,3 +21,12 @@ export const lossNames = described(
 )
 /** In a preview. */
 export const neededLossNames = described(v.array(v.string()), 'The names that accept the losses of this change.')
+
+/** In a preview. */
+export const previewedBound = described(v.string(), 'Pass it as the query parameter `bound`, so that the change covers only this count.')
+/** The query of a change that stops at the bound. */
+export const sparingQuery = v.object({ bound: described(v.optional(v.string()), "The preview's `bound`. Later jobs stay.") })
+/** The query of a change that takes all records or none. */
+export const refusingQuery = v.object({
+  bound: described(v.optional(v.string()), "The preview's `bound`. A higher count refuses the change with POLICY_VIOLATION."),
+})

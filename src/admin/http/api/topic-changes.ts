@@ -4,6 +4,7 @@ import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
 import { ranges } from '../../../client/arguments/values.ts'
 import { listGroupPage } from '../../groups/group-page.ts'
+import { checkCountBound, countBound } from '../../loss/bound.ts'
 import { deleteRecordsLoss } from '../../loss/other-losses.ts'
 import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { changeConfigs } from '../../propagation.ts'
@@ -15,7 +16,7 @@ import { describeTopic } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
 import { acceptedLoss, changesOf, configAlteration, configChanges, impactOf, settings, settingsOf } from './config-changes.ts'
 import { requireOnTopic } from './permissions.ts'
-import { recordLoss } from './record-loss.ts'
+import { previewedBound, recordLoss, refusingQuery } from './record-loss.ts'
 import { change, described, integerField, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
@@ -52,6 +53,7 @@ const topicDeletion = v.object({
   partitions: v.number(),
   records: v.pipe(v.nullable(v.number()), v.description('An upper bound, from the offsets.')),
   loss: recordLoss,
+  bound: previewedBound,
   sizeBytes: v.nullable(v.number()),
   remoteSizeBytes: remoteSize,
   groupCount: v.pipe(v.number(), v.description('The groups with committed offsets for the topic.')),
@@ -149,6 +151,7 @@ export const topicChangeRoutes = [
     path: '/topics/{topic}/configs',
     summary: 'Set properties of a topic, or return them to their defaults. Other properties keep their values.',
     params: topicParams,
+    query: refusingQuery,
     body: configChanges,
     audit: ({ body }) => [...body.set.map((it) => `set ${it.name}=${it.value}`), ...body.delete.map((it) => `delete ${it}`)].join(', '),
     impact: configAlteration,
@@ -170,8 +173,8 @@ export const topicChangeRoutes = [
         ...(await impactOf(admin, resource, body.allowLoss)),
       }
     },
-    apply: async ({ admin }, { params: { topic }, body }) => {
-      const { loss } = await acceptedLoss(admin, resourceOf(topic, body), body.allowLoss)
+    apply: async ({ admin }, { params: { topic }, query: { bound }, body }) => {
+      const { loss } = await acceptedLoss(admin, resourceOf(topic, body), body.allowLoss, bound)
       await changeConfigs(admin, resourceOf(topic, body))
       return { name: topic, loss }
     },
@@ -232,6 +235,7 @@ export const topicChangeRoutes = [
     summary: 'Delete a topic with its records and committed offsets.',
     params: topicParams,
     query: v.object({
+      ...refusingQuery.entries,
       topicId: v.optional(v.pipe(v.string(), v.description("The preview's id. A topic with another id is not deleted."))),
     }),
     impact: topicDeletion,
@@ -251,6 +255,7 @@ export const topicChangeRoutes = [
         partitions: partitions.length,
         records: loss.uncounted.length > 0 ? null : loss.records,
         loss,
+        bound: countBound(loss, [described]),
         ...topicSizes(partitions),
         ...readers,
       }
@@ -258,6 +263,7 @@ export const topicChangeRoutes = [
     apply: async ({ admin }, { params, query }) => {
       const topic = await previewedTopic(admin, 'delete', params.topic, query.topicId)
       const before = await countTopicLoss(admin, [topic])
+      checkCountBound(query.bound, before, [topic])
       await deleteTopic(admin, topic)
       return { name: topic.name, topicId: topic.id, loss: await recountDeleted(admin, [topic], before) }
     },

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
-import { listDeadJobs } from '../../../admin/queues/list-dead-jobs.ts'
+import { listDeadJobs, previewDeadJobs } from '../../../admin/queues/list-dead-jobs.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { RetryTransactions } from '../../../admin/queues/retry-transactions.ts'
 import { readRecords } from '../../../admin/records/read-records.ts'
@@ -200,6 +200,16 @@ test('the offset of a retry does not expire, even without the retention time tha
   await world.run(admin.toCoordinator('jobs:retried', apis.deleteGroups, { groupsNames: ['jobs:retried'] }))
   await world.clock.advance(90_000)
   assert.equal(valuesOf(await dead()), 'v0 v2')
+})
+
+test('a discard follows the previewed jobs through a compaction, and spares a later one that has moved too', async () => {
+  const { world, admin, dead } = await start(lettersUpTo(3))
+  const { jobs, bound } = await world.run(previewDeadJobs(admin, { name, deadLetterTopic: 'dlq.jobs' }, 'all'))
+  await produceRaw(world, 1, { topic: 'dlq.jobs', partition: 0 }, buildBatch({ timestamp: 7 }, [letter(3), letter(4)]))
+  await world.run(discardDeadJobs(admin, name, { match: 'v4' }, { compact: true }))
+  assert.deepEqual([jobs, (await world.run(discardDeadJobs(admin, name, 'all', { bound }))).discarded], [3, 3])
+  assert.equal((await world.run(discardDeadJobs(admin, name, 'all', { bound }))).discarded, 0)
+  assert.equal(valuesOf(await dead()), 'v3')
 })
 
 test('a search finds a job that a concurrent compaction moves', async () => {

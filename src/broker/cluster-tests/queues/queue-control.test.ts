@@ -14,7 +14,7 @@ import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../../../admin/queues/delete-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { isGroupPaused, setGroupPaused, setQueuePaused } from '../../../admin/queues/pause-queue.ts'
-import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
+import { previewPurge, purgeQueue } from '../../../admin/queues/purge-queue.ts'
 import { type NewQueue, Settings } from '../../../admin/queues/queue.ts'
 import { planDeletion } from '../../../admin/records/delete-records.ts'
 import { createTopic, deleteTopic } from '../../../admin/topic-changes.ts'
@@ -181,6 +181,33 @@ test('a purge removes jobs that are on the move, keeps the pause, and reports no
   assert.deepEqual([jobs, errors, lost, members.length], [['new'], [], 0, 1])
   assert.ok(totals !== null && totals.added > 0 && totals.finished === totals.added)
 })
+
+for (const waitMs of [0, 6_000])
+  test(`a purge ${waitMs} ms after its preview spares later jobs, and repeats none that has moved`, async () => {
+    const { world, admin, client, run, create, work, jobs, errors } = await start()
+    await create()
+    await run(setQueuePaused(admin, name, true))
+    await run(work().ready)
+    const send = (value: string, delays: readonly number[]) =>
+      run(
+        client.send(
+          name,
+          delays.map((delay) => ({ value: `${value} ${delay}`, delay })),
+        ),
+      )
+    await send('old', [0, 5_000, 60_000])
+    await world.clock.advance(100)
+    const { loss, bound } = await run(previewPurge(admin, name))
+    await send('new', [0, 5_000, 60_000])
+    await world.clock.advance(waitMs)
+    const purged = await run(purgeQueue(admin, name, bound))
+    assert.deepEqual([loss.records, purged.records], [3, 3])
+    assert.match(purged.message, /after the preview stay/)
+    await run(setQueuePaused(admin, name, false))
+    await world.clock.advance(70_000)
+    const moved = waitMs === 0 ? [] : ['old 5000']
+    assert.deepEqual([jobs.toSorted(), errors], [['new 0', 'new 5000', 'new 60000', ...moved], []])
+  })
 
 test('a purge that is interrupted, killed or refused leaves the delayed jobs to run', async () => {
   const { world, admin, client, run, create, work, jobs, deny } = await start()
