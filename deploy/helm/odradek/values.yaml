@@ -123,7 +123,7 @@ resourcesFile: ''
 setupJob:
   # Turn it off until a restore has finished, because a restore never changes an existing topic.
   enabled: true
-  # The topics and queues whose records `topics` or resourcesFile may delete. A refused Job prints the names that it needs.
+  # The topics and queues whose records `topics`, resourcesFile or `config` may delete. The Job or the guard logs the names that it needs.
   allowLoss: []
   # The passwords that resourcesFile names:
   # - { name: MAILER_PASSWORD, valueFrom: { secretKeyRef: { name: mailer, key: password } } }

@@ -23,7 +23,7 @@ export const deletedRetentionKey = 'odradek.deleted.topic.retention.ms'
 export const uncleanReason = 'no available broker knows where the log ended'
 
 const hiddenPart: LossPart = { place: 'other topics', records: null, reason: 'you may not describe all topics' }
-const brokerKeys = [...deletingKeys.flatMap((key) => topicSynonyms.get(key)?.map((it) => it.name) ?? []), deletedRetentionKey]
+export const lossBrokerKeys = [...deletingKeys.flatMap((key) => topicSynonyms.get(key)?.map((it) => it.name) ?? []), deletedRetentionKey]
 
 interface Affected extends TopicPartition, Pick<PartitionDescription, 'leader'> {
   readonly rule: DeletionRule
@@ -35,7 +35,7 @@ export async function countSettingLoss(
   resource: ResourceChanges,
   layer: keyof BrokerLayers = resource.name === '' ? 'dynamicDefault' : 'dynamicBroker',
 ): Promise<RecordLoss> {
-  const keys = resource.type === 'topic' ? deletingKeys : resource.type === 'broker' ? brokerKeys : []
+  const keys = resource.type === 'topic' ? deletingKeys : resource.type === 'broker' ? lossBrokerKeys : []
   const changes = resource.changes.filter((it) => keys.includes(it.name))
   const causes: string[] = []
   const parts: LossPart[][] = []
@@ -142,7 +142,7 @@ export async function brokerLayers(client: AdminClient, name: string): Promise<B
 }
 
 async function layersOfBroker(client: AdminClient, id: NodeId): Promise<BrokerLayers> {
-  const options = { keys: brokerKeys, includeSynonyms: true, ...briefWait(client) }
+  const options = { keys: lossBrokerKeys, includeSynonyms: true, ...briefWait(client) }
   const described = await describeConfigs(client, [{ type: 'broker', name: String(id) }], options)
   return brokerLayersOf(described.flatMap((it) => it.configs))
 }

@@ -18,6 +18,13 @@ void test('a pinned image gets the same Job', { skip: without('helm') }, () => {
   for (const tag of ['0.8.0', 'stable']) assert.deepEqual(commandOf(tag), commandOf(''))
 })
 
+void test('the Job does not repeat a refused loss, and the guard gets the accepted names', { skip: without('helm') }, () => {
+  const objects = render({ topics: [{ name: 'orders' }], setupJob: { allowLoss: ['orders', 'cluster.config'] } })
+  assert.deepEqual(jobOf(objects).spec.podFailurePolicy.rules[0].onExitCodes.values, [64])
+  const [guard] = objects.find((it) => it.kind === 'Deployment').spec.template.spec.containers
+  assert.equal(guard.env.find((it) => it.name === 'ALLOW_LOSS').value, 'orders,cluster.config')
+})
+
 void test('resourcesFile reaches the Job unchanged, and a change restarts no node', { skip: without('helm') }, () => {
   const resourcesFile = '\ufeff---\r\n# {{ .é }} "$(HOME)" \\\r\ntopics:\r\n  no: { config: { retention.ms: 604800000 } }'
   const [objects, other] = [render({ resourcesFile }), render({ resourcesFile: 'topics: {}' })]

@@ -36,6 +36,10 @@ spec:
             {{- end }}
             - name: ODRADEK_BOOTSTRAP_SERVER
               value: {{ join "," $servers }}
+            {{- with (.Values.setupJob).allowLoss }}
+            - name: ALLOW_LOSS
+              value: {{ join "," . | quote }}
+            {{- end }}
             {{- if $tls }}
             - name: ODRADEK_COMMAND_CONFIG
               value: /etc/kafka/secrets/commands.properties

@@ -20,7 +20,9 @@ export interface GuardFlags {
 export async function runGuard(context: Context, name: string, { render, readyFile }: GuardFlags): Promise<void> {
   const { terminal, flags, signal } = context
   const api = inClusterApi(terminal.env)
-  const preflight = new Preflight(api, name, (line) => context.note(line))
+  // An option would stop the guard of an older image, which the chart may still run.
+  const allowLoss = terminal.env['ALLOW_LOSS']?.split(',') ?? []
+  const preflight = new Preflight(api, name, (line) => context.note(line), allowLoss)
   const guard = new Guard(api, context.client.ports.clock, name, render)
   const connect = () => openContext(terminal, flags, signal)
   rmSync(readyFile, { force: true })

@@ -1,4 +1,5 @@
 // Compares the broker settings of a StatefulSet's template with those of its outdated pods.
+import { deletedRetentionKey, lossBrokerKeys } from '../../../admin/loss/setting-loss.ts'
 import { brokerConfigs } from '../../../config/broker-configs.ts'
 import { crossCheck } from '../../../config/cross-checks.ts'
 import { propertiesOfEnvironment } from '../../../config/environment.ts'
@@ -8,6 +9,7 @@ import { ServerValues } from '../../../config/server-values.ts'
 import { topicSynonyms } from '../../../config/topic-configs.ts'
 import { clientKeys, mistakeIn } from '../../../config/unknown-names.ts'
 import { validateValue } from '../../../config/values.ts'
+import type { ConfigChange } from '../../../network/client/configs.ts'
 
 export interface Container {
   readonly name: string
@@ -40,6 +42,19 @@ export function protectiveSettings(target: Container, pods: readonly Container[]
     if (pods.some((it) => deletesMore(topicText(noLayer, settingsOf(it), name) ?? ''))) found.set(keys[0], value)
   }
   return found
+}
+
+/** The target's changes of the keys that decide which records stay. Empty if none can delete more, so that a failed count holds no such update. */
+export function retentionChanges(target: Container, pods: readonly Container[]): ConfigChange[] {
+  const [settings, outdated] = [settingsOf(target), pods.map(settingsOf)]
+  const mayDeleteMore = pods.some((it) => protectiveSettings(it, [target]).size > 0)
+  return (mayDeleteMore ? lossBrokerKeys : [deletedRetentionKey]).flatMap((name): ConfigChange | [] => {
+    const value = settings.get(name)
+    if (isReference(value) || outdated.every((it) => it.get(name) === value)) return []
+    if (value !== undefined) return { name, operation: 'set', value }
+    // The key may have moved to a source that the guard cannot read.
+    return hasOtherSources(target) ? [] : { name, operation: 'delete' }
+  })
 }
 
 /** Omits the checks of listeners and logins, because the pod's script completes their settings. */

@@ -53,8 +53,8 @@ async function start(nodes = 1, settings: Record<string, string> = {}) {
   const [admin, kubernetes] = [world.admin(), fakeApi()]
   const notes: string[] = []
   /** Each call is another guard. */
-  const run = async (target: Container, outdated: Container[], readyPods: Update['readyPods'] = 'some') => {
-    const preflight = new Preflight(kubernetes.api, 'shop', (line) => notes.push(line))
+  const run = async (target: Container, outdated: Container[], readyPods: Update['readyPods'] = 'some', allowLoss: string[] = []) => {
+    const preflight = new Preflight(kubernetes.api, 'shop', (line) => notes.push(line), allowLoss)
     const obstacles = await world.run(preflight.run(admin, { target, outdated, pods: [], readyPods, isRollback: false }))
     await world.clock.advance(500)
     return obstacles.join()
@@ -84,6 +84,19 @@ test('a pod that was away during a change of retention returns with its old vari
   // A revert shows that the brokers' own value deletes them.
   await run(pod(), [])
   await world.until(() => world.recordsOf(2, 'orders', 0).length === 0, 5_000)
+})
+
+test('a shorter retention pauses the update until the values name its loss', async () => {
+  const { world, run } = await start(1, { 'log.retention.hours': '720' })
+  await createTopic(world, 'orders', 1)
+  assert.equal(await run(retaining(1), [retaining(720)]), '')
+  const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) }, [{ value: Buffer.from('kept') }])
+  await produceRaw(world, 1, { topic: 'orders', partition: 0 }, batch)
+  for (const target of [retaining(1), pod()])
+    assert.match(await run(target, [retaining(720)], 'all', ['other']), /1 record will expire.*add "orders" to .*setupJob.allowLoss/)
+  assert.equal(await run(retaining(1), [retaining(720)], 'all', ['orders']), '')
+  assert.equal(await run(pod({ LOG_RETENTION_HOURS: null }), [retaining(720)]), '')
+  assert.equal(await run(retaining(721), [retaining(720)]), '')
 })
 
 test("a temporary value follows the target and ends with the update, but an operator's value stays", async () => {

@@ -1,4 +1,6 @@
 // The guard's work on the content of an update: its settings and its release. See docs/decisions/0180-update-guard.md.
+import { clusterSubject, consentOf, decideConsent } from '../../../admin/loss/consent.ts'
+import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
 import { ownSupport, releaseObstacles } from '../../../admin/release-support.ts'
 import { readReportedReleases } from '../../../admin/releases.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
@@ -7,7 +9,7 @@ import { AdminError } from '../../../network/client/admin-error.ts'
 import { alterConfigs, type ConfigChange, describeConfigs } from '../../../network/client/configs.ts'
 import type { KubernetesApi } from '../api.ts'
 import { checkOldPods, type PodRelease } from './old-pods.ts'
-import { type Container, newProblems, protectiveSettings } from './pod-settings.ts'
+import { type Container, newProblems, protectiveSettings, retentionChanges } from './pod-settings.ts'
 
 const clusterDefaults = { type: 'broker', name: '' } as const
 
@@ -27,13 +29,16 @@ export class Preflight {
   private readonly api: KubernetesApi
   private readonly statusPath: string
   private readonly note: (line: string) => void
+  /** The chart's value `setupJob.allowLoss`. */
+  private readonly allowLoss: readonly string[]
   /** The last line about each subject. */
   private readonly notes = new Map<string, string>()
 
-  constructor(api: KubernetesApi, name: string, note: (line: string) => void) {
+  constructor(api: KubernetesApi, name: string, note: (line: string) => void, allowLoss: readonly string[] = []) {
     this.api = api
     this.statusPath = `/api/v1/namespaces/${api.namespace}/configmaps/${name}-guard`
     this.note = note
+    this.allowLoss = allowLoss
   }
 
   /** Returns the reasons to hold the update, and their remedies. @throws KubernetesError */
@@ -44,7 +49,17 @@ export class Preflight {
     if (refusal !== null) return [refusal, ...invalid]
     const problems = [...this.unknownReleaseProblems(unknown, update), ...invalid]
     if (problems.length === 0 && update.readyPods !== 'none') problems.push(...(await this.prepareCluster(client, update)))
+    if (problems.length === 0) problems.push(...(await this.unacceptedLoss(client, update)))
     return problems.length === 0 ? [] : [...problems, 'To update a pod anyway, delete it with kubectl.']
+  }
+
+  /** Without a ready pod, nothing can be counted, and the update may be the repair. */
+  private async unacceptedLoss(client: AdminClient, { target, outdated, readyPods, isRollback }: Update): Promise<string[]> {
+    if (isRollback || readyPods === 'none') return []
+    const loss = await countSettingLoss(client, { ...clusterDefaults, changes: retentionChanges(target, outdated) }, 'staticConfig')
+    const { refused, needed } = decideConsent(consentOf(this.allowLoss), [{ subject: clusterSubject, loss }])
+    if (refused.length === 0) return []
+    return [`${loss.message} To accept that, add ${needed.map((it) => `"${it}"`).join(', ')} to the chart's value setupJob.allowLoss.`]
   }
 
   /** Checks the image against the cluster, and protects the records. Returns the problems. */
