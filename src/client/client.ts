@@ -176,7 +176,7 @@ class OpenClient {
     const producer = (this.producer = new Producer(this.view, this.producerOptions))
     this.senderDeps = {
       clock: ports.clock,
-      converter: new RecordConverter({ reporter, ...options.codecServices?.(admin) }),
+      converter: new RecordConverter(options.codecServices?.(admin) ?? {}),
       timeoutMs: producer.sendTimeoutMs,
       delays: new JobDelays(this.view, producer.sendTimeoutMs),
       checkCall: options.checkSend,

@@ -434,12 +434,18 @@ export interface CodecContext {
 
 export interface JsonCodecOptions {
   /**
-   * Applies to the fields of a sent value that the schema would remove, such as a row's password hash. `'report'` stores them, and passes
-   * their paths to `onError` once, as `UNDECLARED_FIELDS`. `'drop'` stores the value without them, `'refuse'` fails the send with
-   * `ENCODE_FAILED`, and `'keep'` stores them without a check. The check runs the schema again on changed copies, with any side effects.
-   * It covers 200 paths and a depth of 500; with more paths, `'drop'` and `'refuse'` fail the send. Default: `'report'`.
+   * Applies to the fields of a sent value that the schema does not declare, such as a row's password hash. `'refuse'` fails the send with
+   * `ENCODE_FAILED`, `'drop'` stores the value without them, and `'keep'` stores them without a check. For a Standard Schema, the check
+   * runs the schema again on changed copies, with any side effects. It fails beyond 200 transformed paths or a depth of 500.
+   * Default: `'refuse'`.
    */
-  readonly undeclaredFields?: 'report' | 'drop' | 'refuse' | 'keep' | undefined
+  readonly undeclaredFields?: 'refuse' | 'drop' | 'keep' | undefined
+  /**
+   * Applies to an integer that a number cannot hold, such as a 64-bit id. `'refuse'` fails with `DECODE_FAILED` or `ENCODE_FAILED`.
+   * `'bigint'` reads each integer beyond 2^53 − 1 as a bigint, and writes a bigint as a JSON number. `'round'` uses the nearest number.
+   * Numbers with a fraction or an exponent are always rounded. Default: `'refuse'`.
+   */
+  readonly largeIntegers?: 'refuse' | 'bigint' | 'round' | undefined
 }
 
 export interface RegistryCodecOptions {

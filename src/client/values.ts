@@ -107,7 +107,6 @@ function fail(verb: Conversion<unknown>['verb'], topic: Topic, part: Part, cause
 
 /** The members that the context of each codec also has, for the library's own codecs. */
 export interface CodecServices {
-  readonly reporter?: unknown
   readonly formats?: unknown
 }
 
@@ -168,8 +167,8 @@ export class RecordConverter {
   ): MaybePromise<T | null> {
     if (input === null)
       return part === 'key' || topic.tombstones ? null : fail(verb, topic, part, new Error('it is null; set tombstones: true in topic()'))
-    const { reporter, formats } = this.services
-    const context: CodecContext & Required<CodecServices> = { topic: topic.name, part, headers, reporter, formats }
+    const { formats } = this.services
+    const context: CodecContext & Required<CodecServices> = { topic: topic.name, part, headers, formats }
     try {
       const result = run(part === 'key' ? topic.key : topic.value, input, context)
       return isPromise(result)

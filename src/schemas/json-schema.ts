@@ -7,12 +7,15 @@ import { isObject, mismatch, parseExact, utf8Text } from './exact-json.ts'
 import { type JsonSchema, type LinkedJsonSchema, linkJsonSchema } from './json/linker.ts'
 import { allowingOverlap } from './json/overlap.ts'
 import { jsonSample } from './json/sample.ts'
+import { type FieldPath, undeclaredPaths } from './json/undeclared.ts'
 
 const violationsShownMax = 3
 
 interface JsonSchemaCodec extends SchemaCodec {
   /** Validates like `encode`, but the value may match several branches of a `oneOf`. */
   checkReadable(json: string): void
+  /** `json` must be valid for the schema. */
+  undeclaredPaths(json: string): FieldPath[]
 }
 
 export function jsonSchemaCodec(source: SchemaSource): JsonSchemaCodec {
@@ -39,6 +42,7 @@ export function jsonSchemaCodec(source: SchemaSource): JsonSchemaCodec {
   }
   return {
     checkReadable: (json) => check(json, (it) => (forReading ??= allowingOverlap(it))),
+    undeclaredPaths: (json) => withLinked((it) => undeclaredPaths(it, JSON.parse(json))),
     decode(payload) {
       const text = utf8Text(payload)
       try {

@@ -11,6 +11,18 @@ export function isDate(value: unknown): value is Date {
   return tagOf(value) === 'Date'
 }
 
+/** A number beyond 2^53 has usually been rounded already, and its JSON text is yet another integer. */
+export function isUnsafeInteger(value: unknown): value is number {
+  return Number.isInteger(value) && !Number.isSafeInteger(value)
+}
+
+/** Refuses an integer that a field would store as another one. A field is floating-point or exact. */
+export function checkInteger(value: unknown, isFloatingPoint: boolean): void {
+  if (!isFloatingPoint && isUnsafeInteger(value)) throw new SchemaError('a number beyond 2^53 is not exact; use a bigint')
+  if (isFloatingPoint && typeof value === 'bigint' && !(Number.isFinite(Number(value)) && BigInt(Number(value)) === value))
+    throw new SchemaError('a floating-point field cannot hold this bigint exactly')
+}
+
 /** JSON as the Avro and Protobuf encoders read it. Unlike JSON.stringify, it refuses a value instead of changing it. */
 export function stringifyValue(value: unknown): string {
   if (value === null || typeof value === 'boolean' || typeof value === 'bigint') return String(value)

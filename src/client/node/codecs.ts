@@ -1,5 +1,7 @@
 import { TextDecoder } from 'node:util'
 import { check } from '../arguments/library-checks.ts'
+import { undeclaredFieldModes } from '../../schemas/json/field-paths.ts'
+import { largeIntegerModes } from '../../schemas/json/large-integers.ts'
 import { isBytes } from '../../schemas/plain-values.ts'
 import type { Bytes, Codec, RegistryCodecOptions, Topic } from '../types.ts'
 import { andThen, toBuffer } from '../values.ts'
@@ -19,12 +21,22 @@ export const textCodec: Codec<string> = {
 
 export const bytesCodec: Codec<Bytes, Buffer> = { encode: (value) => toBuffer(value, 'input'), decode: (bytes) => bytes }
 
+export const jsonOptionNames = ['undeclaredFields', 'largeIntegers']
+const optionNamesByType = { AVRO: [], PROTOBUF: ['message'], JSON: jsonOptionNames }
+
+export function checkJsonOptions({ undeclaredFields, largeIntegers }: Readonly<Record<string, unknown>>) {
+  return {
+    undeclaredFields: check.oneOf('undeclaredFields', undeclaredFields ?? 'refuse', undeclaredFieldModes),
+    largeIntegers: check.oneOf('largeIntegers', largeIntegers ?? 'refuse', largeIntegerModes),
+  }
+}
+
 export function registryCodec(
   { type, loadCompiler }: SchemaLanguage,
   name: string,
   options: RegistryCodecOptions | undefined,
 ): Codec<unknown> {
-  const given = check.options(`the options of ${name}`, options, ['schema', 'subject', ...(type === 'PROTOBUF' ? ['message'] : [])])
+  const given = check.options(`the options of ${name}`, options, ['schema', 'subject', ...optionNamesByType[type]])
   const text = (key: string): string | undefined => (given[key] === undefined ? undefined : check.string(key, given[key]))
   const { schema } = given
   const isObject = type !== 'PROTOBUF' && typeof schema === 'object' && schema !== null && !isBytes(schema)
@@ -34,7 +46,7 @@ export function registryCodec(
     loadCompiler,
     schema: isObject ? JSON.stringify(schema) : (schema as string | undefined),
     subject: text('subject'),
-    message: text('message'),
+    options: { message: text('message'), ...checkJsonOptions(given) },
   }
   return {
     encode: (value, context) => andThen(formatsOf(context), (it) => it.encode(format, value, context)),

@@ -80,17 +80,18 @@ export function bytes(): Codec<Bytes, Buffer> {
 
 /**
  * JSON. A Standard Schema, such as one of Zod or Valibot, checks each value when it is sent and when it is read. It checks the JSON form,
- * in which a Date is a string. The topic stores the input, and a consumer gets the schema's output.
+ * in which a Date is a string. The topic stores the input, and a consumer gets the schema's output. It refuses undeclared fields, and
+ * integers that a number cannot hold.
  */
 export function json<Input, Output>(schema: StandardSchema<Input, Output>, options?: JsonCodecOptions): Codec<Input, Output>
-export function json<Value = unknown>(): Codec<Value>
-export function json(schema?: StandardSchema, options?: JsonCodecOptions): Codec<unknown> {
-  return jsonCodec(schema, options)
+export function json<Value = unknown>(options?: Required<Pick<JsonCodecOptions, 'largeIntegers'>>): Codec<Value>
+export function json(schemaOrOptions?: unknown, options?: JsonCodecOptions): Codec<unknown> {
+  return jsonCodec(schemaOrOptions, options)
 }
 
 /**
  * Avro with a schema registry, in Confluent's wire format. It refuses unknown fields, and does not check the type argument. A 64-bit
- * integer is a number, or a bigint beyond 2^53. Bytes are a Buffer, `timestamp-millis` is a Date, and other times, decimals and enums are
+ * integer is a number, and must be a bigint beyond 2^53. Bytes are a Buffer, `timestamp-millis` is a Date, and other times, decimals and enums are
  * strings. A union is its plain value, or `{ 'full.Name': value }` if several branches are records or maps.
  */
 export function avro<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
@@ -105,8 +106,11 @@ export function protobuf<Value = unknown>(options?: RegistryCodecOptions & { rea
   return registryCodec(protobufLanguage, 'protobuf()', options) as Codec<Value>
 }
 
-/** JSON with a JSON Schema in a schema registry. It stores unknown fields, unless the schema has `additionalProperties: false`. */
-export function jsonSchema<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
+/**
+ * JSON with a JSON Schema in a schema registry. If an object's schema has `properties` or `patternProperties`, other fields are
+ * undeclared, unless `required`, `additionalProperties` or `unevaluatedProperties` allows them.
+ */
+export function jsonSchema<Value = unknown>(options?: RegistryCodecOptions & JsonCodecOptions): Codec<Value> {
   return registryCodec(jsonSchemaLanguage, 'jsonSchema()', options) as Codec<Value>
 }
 

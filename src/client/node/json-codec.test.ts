@@ -2,22 +2,22 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as v from 'valibot'
 import { avroValues } from '../../schemas/avro/values.ts'
+import type { ValueCodec } from '../../schemas/codec.ts'
 import { protobufValues } from '../../schemas/protobuf/values.ts'
 import { startCluster } from '../fixture.test.ts'
-import type { ClientError, JsonCodecOptions, StandardSchema } from '../types.ts'
+import type { Codec, JsonCodecOptions, StandardSchema } from '../types.ts'
 import { json, topic } from './index.ts'
 
+const context = { topic: 't', part: 'value' as const, headers: [] }
 const hash = 'secret'
 const user = v.object({ name: v.string() })
 const ada = { name: 'Ada', hash }
 const mapped = <T>(schema: v.GenericSchema<unknown, T>, map: (value: T) => unknown) => v.pipe(schema, v.transform(map))
 
 function encoder(schema: StandardSchema, undeclaredFields?: JsonCodecOptions['undeclaredFields']) {
-  const reports: string[] = []
-  const context = { topic: 't', part: 'value' as const, headers: [], reporter: { onError: (it: ClientError) => reports.push(it.message) } }
   const codec = json(schema, { undeclaredFields })
   const encode = (value: unknown) => codec.encode(value, context)
-  return { reports, encode, stored: async (value: unknown) => Buffer.from(await encode(value)).toString() }
+  return { encode, stored: async (value: unknown) => Buffer.from(await encode(value)).toString() }
 }
 
 class Envelope {
@@ -72,17 +72,12 @@ const rows: Record<string, [schema: StandardSchema, input: unknown, paths: strin
 for (const [name, [schema, input, paths]] of Object.entries(rows)) {
   test(`undeclared fields: ${name}`, async () => {
     const text = JSON.stringify(input)
-    const [reporting, keeping] = [encoder(schema), encoder(schema, 'keep')]
-    for (const { stored } of [reporting, reporting, keeping]) assert.equal(await stored(input), text)
-    assert.deepEqual(
-      [reporting.reports.map((it) => /declare: (.*)\. Every/.exec(it)?.[1]), keeping.reports],
-      [paths === null ? [] : [paths], []],
-    )
+    assert.equal(await encoder(schema, 'keep').stored(input), text)
     assert.equal(await encoder(schema, 'drop').stored(input), paths === null ? text : text.replaceAll(',"hash":"secret"', ''))
-    assert.equal(
-      await encoder(schema, 'refuse').stored(input).catch(String),
-      paths === null ? text : `Error: the schema does not declare ${paths}`,
-    )
+    const outcome = await encoder(schema)
+      .stored(input)
+      .catch((error: Error) => error.message.replace(/\. Declare.*/, ''))
+    assert.equal(outcome, paths === null ? text : `the schema does not declare ${paths}`)
     assert.equal(JSON.stringify(input), text)
   })
 }
@@ -91,30 +86,16 @@ test('the runs of the schema are bounded, and a value that cannot be checked is 
   const wide = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`k${at}`, at]))
   let runs = 0
   const schema = mapped(v.looseObject({}), (it) => (runs++, Object.values(it)))
-  const { stored } = encoder(schema)
-  await stored(wide)
-  runs = 0
-  assert.deepEqual([await stored(wide), runs], [JSON.stringify(wide), 1])
+  await assert.rejects(encoder(schema).stored(wide), /too many fields/)
+  assert.ok(runs <= 4, `${runs} runs`)
   await assert.rejects(encoder(schema, 'drop').stored(wide), /too many fields/)
   assert.equal(await encoder(v.object({}), 'drop').stored(wide), '{}')
-  await assert.rejects(encoder(v.object({}), 'refuse').stored(wide), /k9 and 290 more$/)
+  await assert.rejects(encoder(v.object({}), 'refuse').stored(wide), /k9 and 290 more\./)
 })
 
-test('a large value runs the schema only a few times, and later values complete the report', async () => {
-  const entries = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, 'x'.repeat(1_100_000 / count)]))
-  let runs = 0
-  const inner = v.object({ all: mapped(v.record(v.string(), v.string()), Object.values) })
-  const schema: StandardSchema = { '~standard': { validate: (it) => (runs++, inner['~standard'].validate(it)) } }
-  const { stored, reports } = encoder(schema)
-  for (let sends = 0; sends < 11; sends += 1) {
-    runs = 0
-    await stored({ all: entries(10), hash })
-    assert.ok(runs <= 3, `${runs} runs`)
-  }
-  assert.match(reports.join(), /declare: hash\./)
-  runs = 0
-  await assert.rejects(encoder(schema, 'drop').stored({ all: entries(201) }), /too many fields/)
-  assert.equal(runs, 2)
+test('a value that is too deep to check is not stored as clean', async () => {
+  const deep: unknown = JSON.parse(`${'['.repeat(600)}${']'.repeat(600)}`)
+  await assert.rejects(encoder(v.unknown()).stored(deep), /below 500 levels/)
 })
 
 test('a field that a closure or a private field may hold is never dropped', async () => {
@@ -147,12 +128,63 @@ test('Avro and Protobuf refuse an undeclared field', () => {
   assert.throws(() => protobufValues({ type: 'PROTOBUF', schema: proto, references: [] }).encode(ada), /hash/)
 })
 
-test('a client reports a path once for each topic, without its value', async () => {
+test('by default, a send with an undeclared field fails, and the error omits its value', async () => {
   const { run, open } = await startCluster()
-  const { client, errors, codes } = await open()
-  for (const name of ['a', 'a', 'b']) await run(client.send(topic(name, { value: json(user) }), { value: ada }))
-  assert.deepEqual(codes, ['UNDECLARED_FIELDS', 'UNDECLARED_FIELDS'])
-  assert.match(errors.map((it) => it.message).join(), /^(?!.*secret).*topic a .*: hash\..*topic b/)
-  const strict = topic('a', { value: json(user, { undeclaredFields: 'refuse' }) })
-  await assert.rejects(run(client.send(strict, { value: ada })), { code: 'ENCODE_FAILED', stored: 'no' })
+  const { client } = await open()
+  const sent = run(client.send(topic('a', { value: json(user) }), { value: ada }))
+  await assert.rejects(sent, { code: 'ENCODE_FAILED', stored: 'no', message: /^(?!.*secret).*does not declare hash\./ })
+})
+
+const id = 1234567890123456789n
+const read = (codec: Codec<never, unknown>, text: string): unknown => codec.decode(Buffer.from(text), context)
+
+test('an integer that a number cannot hold is neither read nor written', () => {
+  for (const codec of [json(), json(v.unknown())]) {
+    for (const text of [`${id}`, `[-${id}]`, `{"a":[1,\n${id}]}`, '9007199254740993', '1234567890123456768', '9'.repeat(400)])
+      assert.throws(() => read(codec, text), /cannot hold exactly.*largeIntegers/, text)
+    assert.throws(() => read(codec, `{"id":${id}}`), /field id is an integer/)
+    assert.throws(() => codec.encode({ id: Number(id) }, context), /field id is an integer/)
+    for (const text of ['9007199254740991', '1000000000000000000', '1e21', '1234567890123456.5', `": ${id}"`, '0.30000000000000004']) {
+      assert.equal(read(codec, text), JSON.parse(text))
+      assert.deepEqual(codec.encode(JSON.parse(text), context), Buffer.from(JSON.stringify(JSON.parse(text))))
+    }
+  }
+})
+
+test('largeIntegers keeps every digit in a bigint, or rounds on request', () => {
+  const text = `{"id":${id},"n":1}`
+  const exact = json({ largeIntegers: 'bigint' })
+  assert.deepEqual(read(exact, text), { id, n: 1 })
+  assert.throws(() => exact.encode(Number(id), context), /Use a bigint/)
+  const schema = v.object({ id: v.bigint(), n: v.number() })
+  const dropping: Codec<unknown> = json(schema as StandardSchema, { largeIntegers: 'bigint', undeclaredFields: 'drop' })
+  assert.deepEqual(dropping.encode({ id, n: 1, hash }, context), Buffer.from(text))
+  assert.deepEqual(read(json({ largeIntegers: 'round' }), text), { id: Number(id), n: 1 })
+})
+
+test('Avro and Protobuf store no other integer than the given one', () => {
+  const avro = (type: unknown) => {
+    const schema = JSON.stringify({ type: 'record', name: 'R', fields: [{ name: 'n', type }] })
+    return avroValues({ type: 'AVRO', schema, references: [] })
+  }
+  const proto = (type: string) => {
+    const imports = 'import "google/protobuf/wrappers.proto"; import "google/protobuf/struct.proto";'
+    return protobufValues({ type: 'PROTOBUF', schema: `syntax = "proto3"; ${imports} message R { ${type} n = 1; }`, references: [] })
+  }
+  const roundTrip = (codec: ValueCodec, n: unknown): unknown => codec.decode(codec.encode({ n }).payload, [0])
+  for (const codec of [
+    avro('long'),
+    avro(['null', 'long']),
+    avro(['string', 'long']),
+    proto('int64'),
+    proto('google.protobuf.Int64Value'),
+  ]) {
+    assert.deepEqual(roundTrip(codec, id), { n: id })
+    assert.throws(() => roundTrip(codec, Number(id)), /use a bigint/)
+  }
+  for (const codec of [avro('double'), avro(['string', 'double']), proto('double'), proto('google.protobuf.Value')]) {
+    assert.deepEqual(roundTrip(codec, Number(id)), { n: Number(id) })
+    assert.throws(() => roundTrip(codec, id), /cannot hold this bigint/)
+  }
+  for (const n of [id, Number(id)]) assert.deepEqual(roundTrip(avro(['long', 'double']), n), { n })
 })

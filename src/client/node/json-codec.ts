@@ -1,55 +1,57 @@
 import { Buffer } from 'node:buffer' // Each use of the global calls a getter.
-import { OdradekError } from '../../base/odradek-error.ts'
+import { listOfPaths, undeclaredError } from '../../schemas/json/field-paths.ts'
+import { jsonFormat } from '../../schemas/json/large-integers.ts'
 import { check } from '../arguments/library-checks.ts'
-import type { Reporter } from '../events.ts'
-import type { Codec, CodecContext, StandardSchema } from '../types.ts'
+import type { Codec, StandardSchema } from '../types.ts'
 import { andThen, isPromise, type MaybePromise } from '../values.ts'
-import { utf8 } from './codecs.ts'
-import { findUndeclared, type Verdicts } from './undeclared-fields.ts'
+import { checkJsonOptions, jsonOptionNames, utf8 } from './codecs.ts'
+import { findUndeclared } from './undeclared-fields.ts'
 
 const issuesShownMax = 3
-const pathsShownMax = 10
-/** For each client. */
-const pathsReportedMax = 1_000
-const reportedPaths = new WeakMap<Reporter, Set<string>>()
+
+/** `first` is a schema, or else the options of a codec without one. */
+export function jsonCodec(first: unknown, options?: unknown): Codec<unknown> {
+  if (isStandardSchema(first)) return validatingCodec(first, options)
+  const isOptions = first === undefined || (typeof first === 'object' && first !== null && 'largeIntegers' in first)
+  const given = isOptions ? check.options('the options of json()', first ?? options, jsonOptionNames) : null
+  if (given === null || given['undeclaredFields'] !== undefined)
+    throw check.invalid('The argument of json()', 'a Standard Schema', first, ' For a JSON Schema, use jsonSchema().')
+  const { parse, stringify } = jsonFormat(checkJsonOptions(given).largeIntegers)
+  return { encode: (value) => Buffer.from(stringify(value)), decode: (bytes) => parse(utf8.decode(bytes)) }
+}
+
+function isStandardSchema(value: unknown): value is StandardSchema {
+  return typeof (value as Partial<StandardSchema> | null | undefined)?.['~standard']?.validate === 'function'
+}
 
 /** Validates the JSON form of a value, so that it accepts exactly the values that a consumer with the same schema accepts. */
-export function jsonCodec(schema: StandardSchema | undefined, options?: unknown): Codec<unknown> {
-  const { undeclaredFields } = check.options('the options of json()', options, ['undeclaredFields'])
-  if (schema === undefined && undeclaredFields === undefined)
-    return { encode: (value) => Buffer.from(textOf(value)), decode: (bytes): unknown => JSON.parse(utf8.decode(bytes)) }
-  if (schema === undefined || typeof (schema as Partial<StandardSchema> | null)?.['~standard']?.validate !== 'function')
-    throw check.invalid('The argument of json()', 'a Standard Schema', schema, ' For a JSON Schema, use jsonSchema().')
-  const mode = check.oneOf('undeclaredFields', undeclaredFields ?? 'report', ['report', 'drop', 'refuse', 'keep'])
-  // In a union, a verdict depends on the value. Only a report, which changes nothing, may reuse one.
-  const verdicts: Verdicts | null = mode === 'report' ? new Map() : null
+function validatingCodec(schema: StandardSchema, options: unknown): Codec<unknown> {
+  const { undeclaredFields, largeIntegers } = checkJsonOptions(check.options('the options of json()', options, jsonOptionNames))
+  const { parse, stringify } = jsonFormat(largeIntegers)
   return {
-    encode(value, context) {
-      const text = textOf(value)
-      const checked = validate(schema, JSON.parse(text))
-      if (mode === 'keep') return andThen(checked, () => Buffer.from(text))
+    encode(value) {
+      const text = stringify(value)
+      const copy = (): unknown => parse(text)
+      const checked = validate(schema, copy())
+      if (undeclaredFields === 'keep') return andThen(checked, () => Buffer.from(text))
       const again = (it: unknown): unknown => (isPromise(checked) ? validate(schema, it) : synchronous(validate(schema, it)))
-      const found = andThen(checked, (output) => findUndeclared(text, output, again, verdicts))
-      return andThen(found, ({ paths, isComplete, textWithout }) => {
-        if (mode !== 'report' && !isComplete) throw new Error('the schema transforms too many fields for the option undeclaredFields')
+      const found = andThen(checked, (output) => findUndeclared(copy, output, again))
+      return andThen(found, ({ paths, isComplete, valueWithout }) => {
+        if (!isComplete)
+          throw new Error(
+            "the schema transforms too many fields to find undeclared ones; use a strict schema with undeclaredFields: 'keep'",
+          )
         if (paths.length === 0) return Buffer.from(text)
-        if (mode === 'refuse') throw new Error(`the schema does not declare ${listOf(paths)}`)
-        if (mode === 'report') report(paths, context)
-        const stored = mode === 'drop' ? textWithout() : text
-        if (stored !== null) return Buffer.from(stored)
+        if (undeclaredFields === 'refuse') throw undeclaredError(paths)
+        const stored = valueWithout()
+        if (stored !== null) return Buffer.from(stringify(stored))
         throw new Error(
-          `cannot drop ${listOf(paths)}, which a class or function in the schema's output may use; send without that transform`,
+          `cannot drop ${listOfPaths(paths)}, which a class or function in the schema's output may use; send without that transform`,
         )
       })
     },
-    decode: (bytes) => validate(schema, JSON.parse(utf8.decode(bytes))),
+    decode: (bytes) => validate(schema, parse(utf8.decode(bytes))),
   }
-}
-
-function textOf(value: unknown): string {
-  const text = JSON.stringify(value) as string | undefined
-  if (text === undefined) throw new TypeError(`a ${typeof value} has no JSON form`)
-  return text
 }
 
 function validate(schema: StandardSchema, value: unknown): MaybePromise<unknown> {
@@ -68,23 +70,4 @@ function synchronous(result: unknown): unknown {
   if (!isPromise(result)) return result
   result.then(undefined, () => {})
   throw new Error('the schema has become asynchronous')
-}
-
-/** An application that calls the codec itself may pass no context. */
-function report(paths: readonly string[], context: (CodecContext & { readonly reporter?: Reporter }) | undefined): void {
-  if (context?.reporter === undefined) return
-  const { topic, part, reporter } = context
-  const reported = reportedPaths.get(reporter) ?? new Set()
-  const keyOf = (path: string): string => `${topic} ${part} ${path}`
-  const added = paths.filter((it) => !reported.has(keyOf(it)))
-  if (added.length === 0 || reported.size >= pathsReportedMax) return
-  for (const path of added.slice(0, pathsShownMax)) reported.add(keyOf(path))
-  reportedPaths.set(reporter, reported)
-  const advice = "Every reader of the topic can see them. Declare them, or pass { undeclaredFields: 'drop' }, 'refuse' or 'keep' to json()."
-  const message = `A ${part} for topic ${topic} is sent with fields that its schema does not declare: ${listOf(added)}. ${advice}`
-  reporter.onError(new OdradekError('UNDECLARED_FIELDS', message))
-}
-
-function listOf(paths: readonly string[]): string {
-  return paths.slice(0, pathsShownMax).join(', ') + (paths.length > pathsShownMax ? ` and ${paths.length - pathsShownMax} more` : '')
 }

@@ -3,13 +3,13 @@ import { TextDecoder, TextEncoder } from 'node:util'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { CodecContext } from '../types.ts'
 import type { MaybePromise } from '../values.ts'
-import type { SchemaLanguage } from './schema-languages.ts'
+import type { LanguageOptions, SchemaLanguage } from './schema-languages.ts'
 
 /** The options of one call of `avro()`, `protobuf()` or `jsonSchema()`. */
 export interface Format extends SchemaLanguage {
   readonly schema: string | undefined
   readonly subject: string | undefined
-  readonly message: string | undefined
+  readonly options: LanguageOptions
 }
 
 export interface Formats {

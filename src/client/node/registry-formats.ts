@@ -118,9 +118,9 @@ function ownSchema({ type, schema }: Format): SchemaSource | undefined {
   return schema === undefined ? undefined : { type, schema, references: [] }
 }
 
-async function compile({ type, message, loadCompiler }: Format, source: SchemaSource, reader?: SchemaSource): Promise<ValueCodec> {
+async function compile({ type, options, loadCompiler }: Format, source: SchemaSource, reader?: SchemaSource): Promise<ValueCodec> {
   if (source.type !== type) throw new Error(`its schema has the type ${source.type}, but the codec is for ${type}`)
-  return (await loadCompiler())(source, reader, message)
+  return (await loadCompiler())(source, reader, options)
 }
 
 class Cache<Key, Value> {

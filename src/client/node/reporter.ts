@@ -10,8 +10,8 @@ import { SeenStacks } from './seen-stacks.ts'
 const events = channel('odradek:client')
 /** Errors with the same code are printed once in this time. */
 const printIntervalMs: Millis = 10_000
-/** Each of these is the only report about one job, field or option, so none is omitted. */
-const alwaysPrinted: ReadonlySet<string> = new Set(['JOB_DEAD', 'LOCK_LOST', 'UNDECLARED_FIELDS', 'OPTION_IGNORED'])
+/** Each of these is the only report about one job or option, so none is omitted. */
+const alwaysPrinted: ReadonlySet<string> = new Set(['JOB_DEAD', 'LOCK_LOST', 'OPTION_IGNORED'])
 /** A worker limits these itself, and each names another queue or group. */
 const queueWarning = /^QUEUE_/
 /** Their `cause` is the value that the application's code has thrown. */

@@ -3,23 +3,22 @@
 // A field that the output lacks is only a candidate, because a transform may have renamed it. It is undeclared if the output stays the same
 // both without the field and with an invalid value in it. Fields are removed from the input: the output may not be a valid input.
 import { isDeepStrictEqual, types } from 'node:util'
+import { shownKey } from '../../schemas/json/field-paths.ts'
 import { isPromise, type MaybePromise } from '../values.ts'
 
 /** Bounds the runs of the schema, and the size of `Verdicts`. */
 const pathsMax = 200
-/** A report tests separate fields of one value until the schema has read this much. Later values continue the search. */
-const reportCharsMax = 1024 * 1024
-/** Deeper fields are not checked, so that a valid value cannot overflow the stack. */
+/** A deeper value is refused, before it overflows the stack. */
 const depthMax = 500
-/** Another key may be data, such as an id or an email address, so messages show it as `*`. */
-const fieldName = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$-]{0,31}$/u
 const invalidValue = Symbol('undeclared field')
 
 type Fields = Record<string, unknown>
 /** Yields each value that the schema must check, and receives the schema's output or its error. */
 type Steps<T> = Generator<unknown, T, unknown>
+/** Returns a new copy of the value's JSON form. */
+type Copy = () => unknown
 /** Whether each path is undeclared. */
-export type Verdicts = Map<string, boolean>
+type Verdicts = Map<string, boolean>
 
 /** The innermost object around a field that has a counterpart in the output. */
 interface Holder {
@@ -42,17 +41,12 @@ export interface UndeclaredFields {
   /** False if the value has more candidates than can be checked. */
   readonly isComplete: boolean
   /** Null if the output may hold one of the fields where no comparison sees it. */
-  readonly textWithout: () => string | null
+  readonly valueWithout: () => object | null
 }
 
-/** `output` is the schema's output for `text`. `validate` throws or rejects for an invalid value. Only a report has `known`. */
-export function findUndeclared(
-  text: string,
-  output: unknown,
-  validate: (value: unknown) => unknown,
-  known: Verdicts | null,
-): MaybePromise<UndeclaredFields> {
-  const steps = search(text, output, known)
+/** `output` is the schema's output for the value. `validate` throws or rejects for an invalid value. */
+export function findUndeclared(copy: Copy, output: unknown, validate: (value: unknown) => unknown): MaybePromise<UndeclaredFields> {
+  const steps = search(copy, output)
   function run(first: ReturnType<typeof steps.next>): MaybePromise<UndeclaredFields> {
     let step = first
     while (step.done !== true) {
@@ -73,32 +67,27 @@ export function findUndeclared(
   return run(steps.next())
 }
 
-function* search(text: string, output: unknown, known: Verdicts | null): Steps<UndeclaredFields> {
-  const verdicts: Verdicts = known ?? new Map()
-  let charsLeft = known === null ? Infinity : reportCharsMax
+function* search(copy: Copy, output: unknown): Steps<UndeclaredFields> {
+  const verdicts: Verdicts = new Map()
   // The schema may have changed the copy that it got.
-  const input: unknown = JSON.parse(text)
+  const input = copy()
   const resultOf = (found: Candidate[], isComplete: boolean): UndeclaredFields => ({
     paths: [...new Set(found.map((it) => it.path))],
     isComplete,
-    textWithout: () =>
-      [...new Set(found.flatMap((it) => it.holders))].some((it) => mayHideData(it.kept, it.given))
-        ? null
-        : JSON.stringify(replaced(text, found)),
+    valueWithout: () =>
+      [...new Set(found.flatMap((it) => it.holders))].some((it) => mayHideData(it.kept, it.given)) ? null : replaced(copy, found),
   })
   for (;;) {
     const all = candidatesOf(input, output, verdicts)
     const found = all.filter((it) => verdicts.has(it.id))
     const open = all.filter((it) => !verdicts.has(it.id))
-    if (open.length === 0 || verdicts.size >= pathsMax || charsLeft <= 0) return resultOf(found, open.length === 0)
-    const areAllIgnored = yield* areIgnored(text, output, all)
-    if (!areAllIgnored && known === null && verdicts.size + open.length > pathsMax) return resultOf(found, false)
+    if (open.length === 0 || verdicts.size >= pathsMax) return resultOf(found, open.length === 0)
+    const areAllIgnored = yield* areIgnored(copy, output, all)
+    if (!areAllIgnored && verdicts.size + open.length > pathsMax) return resultOf(found, false)
     for (const candidate of open.slice(0, Math.max(0, pathsMax - verdicts.size))) {
-      const isIgnored = areAllIgnored || (open.length > 1 && (yield* areIgnored(text, output, [...found, candidate])))
+      const isIgnored = areAllIgnored || (open.length > 1 && (yield* areIgnored(copy, output, [...found, candidate])))
       verdicts.set(candidate.id, isIgnored)
       if (isIgnored) found.push(candidate)
-      charsLeft -= text.length
-      if (!areAllIgnored && charsLeft <= 0) break
     }
     if (areAllIgnored) return resultOf(all, true)
   }
@@ -109,7 +98,8 @@ function candidatesOf(input: unknown, output: unknown, verdicts: Verdicts): Cand
   const candidates = new Map<string, Candidate>()
   const keys: string[] = []
   function visit(given: Fields, kept: unknown, outer?: Holder): void {
-    if (keys.length >= depthMax || isOpaque(kept)) return
+    if (isOpaque(kept)) return
+    if (keys.length >= depthMax) throw new Error(`cannot look for undeclared fields below ${depthMax} levels; use undeclaredFields: 'keep'`)
     const holder = isObject(kept) || outer === undefined ? { given, kept } : outer
     for (const key of Object.keys(given)) {
       const property = propertyOf(kept, key)
@@ -122,7 +112,7 @@ function candidatesOf(input: unknown, output: unknown, verdicts: Verdicts): Cand
     }
   }
   function maybeAdd(key: string, holder: Holder): boolean {
-    const path = [...keys, key].map((it) => (fieldName.test(it) ? it : '*')).join('.')
+    const path = [...keys, key].map(shownKey).join('.')
     const id = `${path} ${key}`
     if (verdicts.get(id) === false) return false
     const candidate = candidates.get(id) ?? { id, path, key, parents: [], holders: [] }
@@ -135,11 +125,11 @@ function candidatesOf(input: unknown, output: unknown, verdicts: Verdicts): Cand
   return [...candidates.values()]
 }
 
-function* areIgnored(text: string, output: unknown, fields: readonly Candidate[]): Steps<boolean> {
+function* areIgnored(copy: Copy, output: unknown, fields: readonly Candidate[]): Steps<boolean> {
   try {
-    const trials = [yield replaced(text, fields, invalidValue), yield replaced(text, fields)]
+    const trials = [yield replaced(copy, fields, invalidValue), yield replaced(copy, fields)]
     if (trials.every((it) => isDeepStrictEqual(it, output))) return true
-    const repeated = yield JSON.parse(text)
+    const repeated = yield copy()
     return trials.every((it) => matches(it, output, repeated))
   } catch {
     return false
@@ -154,8 +144,8 @@ function matches(trial: unknown, first: unknown, second: unknown): boolean {
 }
 
 /** Without `value`, the fields are removed. */
-function replaced(text: string, fields: readonly Candidate[], value?: symbol): Fields {
-  const root = JSON.parse(text) as Fields
+function replaced(copy: Copy, fields: readonly Candidate[], value?: symbol): Fields {
+  const root = copy() as Fields
   for (const { parents, key } of fields) {
     for (const keys of parents) {
       const parent = keys.reduce((it, next) => it[next] as Fields, root)

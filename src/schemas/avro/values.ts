@@ -1,7 +1,7 @@
 // Converts between Avro's binary encoding and an application's values, by way of the JSON of decoder.ts and encoder.ts.
 import { toInt64 } from '../../base/int64.ts'
 import { SchemaError, type SchemaSource, type ValueCodec } from '../codec.ts'
-import { isBytes, isDate, stringifyValue } from '../plain-values.ts'
+import { checkInteger, isBytes, isDate, isUnsafeInteger, stringifyValue } from '../plain-values.ts'
 import { Traversal } from '../traversal.ts'
 import { base64 } from './bytes-formats.ts'
 import { decodeAvro } from './decoder.ts'
@@ -84,6 +84,7 @@ function toJson(type: AvroType, value: unknown, traversal: Traversal): unknown {
   if (type.kind === 'union') return unionToJson(type, value, traversal)
   if (takesBytes(type) !== isBytes(value))
     throw new SchemaError(isBytes(value) ? `expected ${type.kind}, got bytes` : 'expected a Uint8Array')
+  checkInteger(value, isFloatingPoint(type))
   const child = (step: string | number, of: AvroType | undefined, member: unknown): unknown =>
     of === undefined || member === undefined ? member : traversal.enter(step, () => toJson(of, member, traversal))
   if (type.kind === 'array' && Array.isArray(value)) return value.map((it, at) => child(at, type.items, it))
@@ -103,7 +104,10 @@ function unionToJson(union: AvroUnion, value: unknown, traversal: Traversal): un
   if (branch === undefined && objects.length > 1)
     throw new SchemaError(`expected an object with one of the keys ${objects.map(branchName).join(', ')}`)
   if (branch === undefined && isBytes(value)) throw new SchemaError('the union has no branch for these bytes')
-  if (branch === undefined) return value
+  if (branch === undefined) {
+    checkInteger(value, !union.branches.some((it) => it.kind === 'long') && union.branches.some(isFloatingPoint))
+    return value
+  }
   const json = toJson(branch, objects.length > 1 ? named : value, traversal)
   return union.isSimple ? json : { [branchName(branch)]: json }
 }
@@ -113,8 +117,13 @@ function isUsualFor(type: AvroType, value: unknown): boolean {
   if (isBytes(value)) return takesBytes(type) && (type.kind !== 'fixed' || type.size === value.length)
   if (isDate(value)) return 'time' in type && type.time !== null && type.time.parse(value.toISOString()) !== null
   if (typeof value === 'string') return type.kind === 'string' || (type.kind === 'enum' && type.symbols.includes(value))
-  if (typeof value === 'number' && !Number.isFinite(value)) return type.kind === 'float' || type.kind === 'double'
+  if (typeof value === 'number' && !Number.isFinite(value)) return isFloatingPoint(type)
+  if (isUnsafeInteger(value)) return type.kind === 'double'
   return type.kind === 'array' && Array.isArray(value)
+}
+
+function isFloatingPoint(type: AvroType): boolean {
+  return type.kind === 'float' || type.kind === 'double'
 }
 
 function takesBytes(type: AvroType): boolean {

@@ -27,7 +27,7 @@ test('a oneOf of open objects can gain an event type, but not lose or narrow one
 test('an old record that also matches a new branch is read, but cannot be written again', () => {
   const [old, grown] = [events(['paid', 'sent']), events(['lost', 'paid', 'sent'])]
   const value = { paid: 1, lost: 2 }
-  const codec = jsonSchemaValues(old, grown)
+  const codec = jsonSchemaValues(old, grown, { undeclaredFields: 'keep' })
   assert.deepEqual(codec.decode(codec.encode(value).payload), value)
   assert.throws(() => jsonSchemaValues(grown).encode(value), /2 matches/)
   assert.throws(() => codec.decode(Buffer.from('{"paid":"1"}')), { name: 'SchemaError' })

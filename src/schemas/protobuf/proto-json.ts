@@ -43,7 +43,7 @@ export function parseProtoJson(type: DescMessage, input: string, registry: Regis
   return fromJson(type, json as JsonValue, { registry })
 }
 
-function isStruct(type: DescMessage | undefined): boolean {
+export function isStruct(type: DescMessage | undefined): boolean {
   return type?.file.name === 'google/protobuf/struct'
 }
 

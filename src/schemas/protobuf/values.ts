@@ -2,14 +2,15 @@
 import { type DescMessage, fromBinary, type JsonValue, ScalarType, toBinary } from '@bufbuild/protobuf'
 import { assert } from '../../base/assert.ts'
 import { SchemaError, type SchemaSource, type ValueCodec } from '../codec.ts'
-import { stringifyValue } from '../plain-values.ts'
+import { checkInteger, isBytes, isDate, stringifyValue } from '../plain-values.ts'
 import { linkSchema } from './linker.ts'
 import { MessageIndexes } from './message-indexes.ts'
 import { checkPayload, type ValueType } from './payload-check.ts'
-import { formatProtoJson, mapValues, parseProtoJson } from './proto-json.ts'
+import { formatProtoJson, isStruct, mapValues, parseProtoJson } from './proto-json.ts'
 
 const { INT64, UINT64, SINT64, FIXED64, SFIXED64, FLOAT, DOUBLE, BYTES } = ScalarType
 const longTypes: ReadonlySet<unknown> = new Set([INT64, UINT64, SINT64, FIXED64, SFIXED64])
+const mayHaveLargeInteger = /\d{16}|e\+/
 
 /** A payload is decoded with the message of the same name in `reader`, if that has one. `message` is the type to encode. */
 export function protobufValues(source: SchemaSource, reader?: SchemaSource, message?: string): ValueCodec {
@@ -32,7 +33,9 @@ export function protobufValues(source: SchemaSource, reader?: SchemaSource, mess
     encode(value) {
       const { name, indexes } = messages.find(message)
       const type = typeNamed(name)
-      return { payload: Buffer.from(toBinary(type, parseProtoJson(type, stringifyValue(value), registry))), messageIndexes: [...indexes] }
+      const json = stringifyValue(value)
+      if (mayHaveLargeInteger.test(json)) mapValues(value as JsonValue, type, registry, checkedInteger)
+      return { payload: Buffer.from(toBinary(type, parseProtoJson(type, json, registry))), messageIndexes: [...indexes] }
     },
     decode(payload, indexes = []) {
       const name = writtenName(indexes)
@@ -49,11 +52,23 @@ export function protobufValues(source: SchemaSource, reader?: SchemaSource, mess
 /** ProtoJSON writes these types as strings. */
 function fromText(json: unknown, type: ValueType | undefined): unknown {
   if (typeof json !== 'string') return undefined
-  const name = type?.message?.typeName ?? ''
-  if (name === 'google.protobuf.Timestamp') return new Date(json)
-  const scalar = /^google\.protobuf\.\w+Value$/.test(name) ? type?.message?.fields[0]?.scalar : type?.scalar
+  if (type?.message?.typeName === 'google.protobuf.Timestamp') return new Date(json)
+  const scalar = scalarOf(type)
   if (scalar === BYTES) return Buffer.from(json, 'base64')
   if (scalar === FLOAT || scalar === DOUBLE) return Number(json)
   if (!longTypes.has(scalar)) return undefined
   return Number.isSafeInteger(Number(json)) ? Number(json) : BigInt(json)
+}
+
+/** Returns the values that `mapValues` must not enter. */
+function checkedInteger(value: unknown, type: ValueType | undefined): unknown {
+  const scalar = scalarOf(type)
+  if (type !== undefined) checkInteger(value, scalar === FLOAT || scalar === DOUBLE || isStruct(type.message))
+  return isBytes(value) || isDate(value) ? value : undefined
+}
+
+/** A wrapper, such as Int64Value, counts as its scalar. */
+function scalarOf(type: ValueType | undefined): ScalarType | undefined {
+  const name = type?.message?.typeName ?? ''
+  return /^google\.protobuf\.\w+Value$/.test(name) ? type?.message?.fields[0]?.scalar : type?.scalar
 }

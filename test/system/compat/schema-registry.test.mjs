@@ -73,7 +73,9 @@ test("Apicurio and Confluent's serializers", { skip: without('java', 'schemaRegi
       const codecs = {
         avro: avro({ schema: JSON.stringify({ type: 'record', name: 'Item', fields }) }),
         // Apicurio's lookup guesses the type of a schema from its content.
-        json: jsonSchema({ schema: JSON.stringify({ type: 'object', properties: { item: { type: 'string' } } }) }),
+        json: jsonSchema({
+          schema: JSON.stringify({ type: 'object', properties: { item: { type: 'string' }, counts: { type: 'array' } } }),
+        }),
       }
       const value = { item: 'größer', counts: [1, -300] }
       const java = [...shortLivedJvm, '-Dfile.encoding=UTF-8', '-cp', apicurioSerdesClassPath(), 'odradek.apicurio.Deserialize']
