@@ -12,7 +12,7 @@ import { ProduceDialog } from './messages/produce-dialog.tsx'
 import { RecordDialog, timestampText } from './messages/record-dialog.tsx'
 import { canResume, ScanStatus } from './messages/scan-status.tsx'
 import { SchemaFileDialog, SchemaFileNotices, useSchemaFiles } from './messages/schema-files.tsx'
-import { TransactionBadge } from './messages/transaction.tsx'
+import { TransactionBadge, WithheldNotice } from './messages/transaction.tsx'
 import { listedRecordsMax, useScan } from './messages/use-scan.ts'
 import './topic-messages.css'
 
@@ -27,8 +27,8 @@ const starts = [
   { value: 'live', label: 'Live tail' },
 ]
 const isolationLevels = [
-  { value: '', label: 'All records' },
-  { value: 'read_committed', label: 'Committed only' },
+  { value: '', label: 'Committed only' },
+  { value: 'read_uncommitted', label: 'All records' },
 ]
 const filterFields = [
   { name: 'filter', label: 'Filter', placeholder: 'Text in the key, value or headers' },
@@ -45,6 +45,11 @@ function searchOf({ from, at, until, partition, filter, key, field, isolation }:
 function requestOf(query: Query): Query {
   const { from } = query
   return from === 'live' ? searchOf(query) : { ...searchOf(query), from: from === 'oldest' ? from : undefined, limit: String(pageRecords) }
+}
+
+/** An address may also name the default, read_committed. */
+function isolationOptionOf({ isolation }: Query): string {
+  return isolation === 'read_uncommitted' ? isolation : ''
 }
 
 /** The value of a datetime-local field. */
@@ -121,7 +126,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
         />
         <SelectField
           label="Transactions"
-          value={query['isolation'] ?? ''}
+          value={isolationOptionOf(query)}
           onValue={(isolation) => navigate(link({ isolation }))}
           options={isolationLevels}
         />
@@ -176,6 +181,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           ))}
         </Notice>
       )}
+      <WithheldNotice update={scan.last} allRecordsHref={link({ isolation: 'read_uncommitted' })} />
       {scan.error !== null && <ErrorState error={scan.error} onRetry={scan.resume} />}
       {(scan.error === null || scan.records.length > 0) && (
         <Card flush>

@@ -144,7 +144,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),
     syncRedirect: (request) => parts.redirect.sync(request),
-    callSchemaRegistry: callSchemaRegistryHandler(parts.schemaRegistry),
+    callSchemaRegistry: callSchemaRegistryHandler(parts.schemaRegistry, view),
     syncSchemas: (request) => parts.schemasLeader.sync(request),
     checkRemoteStorage: checkRemoteStorageHandler(ports, identity.clusterId, view.config.remoteStorage),
     resolveRemoteHistory: (request) =>

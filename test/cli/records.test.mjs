@@ -74,11 +74,13 @@ describe('produce and consume', { concurrency: 4 }, () => {
     ]
     await cli.ok('produce left -i json', { input: jsonLinesOf([{ key: '%s', value: 'é\u001b', timestamp: 5, headers }]) })
     await cli.ok('produce right -i json', { input: jsonLinesOf([{ value: null, timestamp: 6 }]) })
-    const text = await cli.ok(String.raw`consume left right left --from-beginning -n 2 -f %t|%p|%o|%T|%k|%K|%s|%S|%h\t\x41%%\n`)
+    const text = await cli.ok(String.raw`consume left right left --from-beginning -n 2 -f %t|%p|%o|%T|%k|%K|%s|%S|%h\t\x41%%\n`, {
+      isTTY: true,
+    })
     assert.deepEqual(text.split('\n').sort(), ['', 'left|0|0|5|%s|2|é\\u001B|3|a=1,b=NULL\tA%', 'right|0|0|6||-1||-1|\tA%'])
-    assert.equal(await cli.ok('consume left -e --raw -f %R%s'), '\0\0\0\x03é\u001b')
+    assert.equal(await cli.ok('consume left -e -f %R%s'), '\0\0\0\x03é\u001b')
     for (const flags of ['-f %z', '-f %s%', '-f %s\\q', '-f %R', '-f json', '-f %s -o json', '-g g -p 0', '--from 1 --from-beginning'])
-      assert.equal((await cli.run(`consume left -e ${flags}`)).status, 64, flags)
+      assert.equal((await cli.run(`consume left -e ${flags}`, { isTTY: true })).status, 64, flags)
   })
 
   test('delete-records previews, asks, and deletes before an offset or a time', async () => {
@@ -162,14 +164,33 @@ describe('produce and consume', { concurrency: 4 }, () => {
     )
   })
 
-  test('text output escapes controls and binary data, and --raw does not', async () => {
+  test('only a terminal gets escapes, unless --raw is given', async () => {
     const value = Buffer.concat([Buffer.from('\u001b[2J\u009b\u202e\n\té👩‍💻'), Buffer.from([0x9b])])
     await createTopic('escapes')
     await producer.send({ topic: 'escapes', messages: [{ key: '\r', value }] })
-    const { stdout, stderr } = await cli.run('consume escapes -e -K =')
+    const { stdout, stderr } = await cli.run('consume escapes -e -K =', { isTTY: true })
     assert.equal(stdout, '\\u000D=\\u001B[2J\\u009B\\u202E\\u000A\té👩‍💻\\x9B\n')
     assert.match(stderr, /--raw/)
-    assert.deepEqual((await cli.run('consume escapes -e --raw')).bytes, Buffer.concat([value, Buffer.from('\n')]))
+    const line = Buffer.concat([value, Buffer.from('\n')])
+    assert.deepEqual((await cli.run('consume escapes -e --raw', { isTTY: true })).bytes, line)
+    const piped = await cli.spawn('consume escapes -e')
+    assert.deepEqual([piped.bytes, piped.stderr], [line, ''])
+    assert.deepEqual((await cli.run('consume escapes -e -f %s')).bytes, value)
+  })
+
+  test('a tombstone is the text null only in a terminal, or on request', async () => {
+    await createTopic('nulls')
+    await producer.send({ topic: 'nulls', messages: [{ key: 'k', value: null }] })
+    assert.equal(await cli.ok('consume nulls -e -K =', { isTTY: true }), 'k=null\n')
+    assert.equal(await cli.ok('consume nulls -e -K ='), 'k=\n')
+    assert.equal(await cli.ok('consume nulls -e -K = --null-text NULL'), 'k=NULL\n')
+  })
+
+  test('a start time omits older records at later offsets, except in a group, which commits every offset', async () => {
+    await createTopic('late')
+    await cli.ok('produce late -i json', { input: jsonLinesOf([1, 5, 2, 6].map((it) => ({ value: it, timestamp: it * 1000 }))) })
+    assert.equal(await cli.ok('consume late -e --from @3s -f %s'), '56')
+    assert.equal(await cli.ok('consume late -n 3 --from @3s -f %s -g late'), '526')
   })
 
   test('consume starts at an offset, before the end or at a time, and follows new records', async () => {
@@ -189,7 +210,7 @@ describe('produce and consume', { concurrency: 4 }, () => {
     assert.equal(await following, 'new\n')
   })
 
-  test('read_committed omits aborted records and stops before an open transaction', async () => {
+  test('consume omits aborted records, and fails if an open transaction withholds the end', async () => {
     await createTopic('isolation')
     const transactional = kafka.producer({
       transactionalId: 't',
@@ -198,13 +219,20 @@ describe('produce and consume', { concurrency: 4 }, () => {
     })
     await transactional.connect()
     try {
+      let transaction
       for (const value of ['abort', 'commit', 'open']) {
-        const transaction = await transactional.transaction()
+        transaction = await transactional.transaction()
         await transaction.send({ topic: 'isolation', messages: [{ value }] })
         await transaction[value]?.()
       }
-      assert.equal(await cli.ok('consume isolation -e --isolation-level read_committed'), 'commit\n')
-      assert.equal(await cli.ok('consume isolation -e'), 'abort\ncommit\nopen\n')
+      await producer.send({ topic: 'isolation', messages: [{ value: 'behind' }] })
+      assert.equal(await cli.ok('consume isolation -e --isolation-level read_uncommitted'), 'abort\ncommit\nopen\nbehind\n')
+      const [blocked, first] = await Promise.all([cli.run('consume isolation -e'), cli.ok('consume isolation -e -n 1 -g isolation')])
+      assert.deepEqual([blocked.status, blocked.stdout, first], [1, 'commit\n', 'commit\n'])
+      assert.match(blocked.stderr, /incomplete.* open transaction .* isolation-0 from offset 4\./)
+      const [copy] = await Promise.all([cli.ok('consume isolation -e -o json'), transaction.abort()])
+      await cli.ok('produce isolation-copy -i json -p 0', { input: copy })
+      assert.equal(await cli.ok('consume isolation-copy --from start -n 2'), 'commit\nbehind\n')
     } finally {
       await transactional.disconnect()
     }

@@ -121,6 +121,12 @@ test('an import keeps ids, references, deletions and levels, and reports conflic
   await fails(target.run(command), 1, /Cannot import version 1 of c: this version already exists/)
 })
 
+test('only a terminal gets a schema with escapes', async () => {
+  await cli.ok('schema register spaced -', { input: JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: 'a\u202eb' }) })
+  assert.match(await cli.ok('schema show spaced'), /a\u202eb/)
+  assert.match(await cli.ok('schema show spaced', { isTTY: true }), /a\\u202Eb/)
+})
+
 test('a cluster without a registry is reported', async () => {
   for (const it of ['schema list', 'produce t --encode', 'consume t --decode'])
     await fails(plain.run(it), 64, /has no schema registry\. Set odradek/)

@@ -39,8 +39,8 @@ export async function transactionalWriter(cluster, topic, transactionalId) {
   const { producerId, producerEpoch } = await accepted('initProducerId', { transactionTimeoutMs: 600_000 })
   let sequence = 0
   return {
-    /** @param {string} value */
-    async write(value) {
+    /** @param {string} value @param {string} [key] */
+    async write(value, key) {
       await accepted('addPartitionsToTxn', {
         v3AndBelowTransactionalId: transactionalId,
         v3AndBelowProducerId: producerId,
@@ -48,7 +48,14 @@ export async function transactionalWriter(cluster, topic, transactionalId) {
         v3AndBelowTopics: [{ name: topic, partitions: [0] }],
       })
       const options = { producerId, producerEpoch, baseSequence: sequence++, isTransactional: true }
-      await append(cluster, topic, 0, [{ value: Buffer.from(value) }], options, transactionalId)
+      await append(
+        cluster,
+        topic,
+        0,
+        [{ key: key === undefined ? null : Buffer.from(key), value: Buffer.from(value) }],
+        options,
+        transactionalId,
+      )
     },
     /** @param {boolean} committed */
     end: (committed) => accepted('endTxn', { producerId, producerEpoch, committed }),

@@ -22,6 +22,9 @@ export function CopyDialog({ topic, partition, offset, onCopied, onClose }: Prop
   const [isReviewing, setReviewing] = useState(false)
   const path = apiPath('topics', topic, 'partitions', partition, 'records', offset, 'copy')
   const body = { topic: target, partition: chosen === '' ? undefined : Number(chosen), keepTimestamp }
+  // The confirmation covers an uncommitted record only if it has shown the warning.
+  const isCommitted = (it: CopyImpact): boolean => (it.transaction ?? 'committed') === 'committed'
+  const anyRecord = { ...body, isolationLevel: 'read_uncommitted' }
   const verb = target === topic ? 'Replay' : 'Copy'
   return (
     <>
@@ -40,7 +43,7 @@ export function CopyDialog({ topic, partition, offset, onCopied, onClose }: Prop
         <ConfirmDialog<CopyImpact>
           title={`${verb} this record?`}
           confirmLabel={`${verb} record`}
-          preview={() => api('POST', path, { query: { dryRun: true }, body })}
+          preview={() => api('POST', path, { query: { dryRun: true }, body: anyRecord })}
           impact={(it) => (
             <>
               <p>
@@ -55,7 +58,7 @@ export function CopyDialog({ topic, partition, offset, onCopied, onClose }: Prop
               )}
             </>
           )}
-          apply={async () => onCopied(await api<ProducedRecord>('POST', path, { body }), target)}
+          apply={async (it) => onCopied(await api<ProducedRecord>('POST', path, { body: isCommitted(it) ? body : anyRecord }), target)}
           onClose={() => setReviewing(false)}
         />
       )}

@@ -29,7 +29,7 @@ export function ExportDialog({ topic, listed, search, onClose }: ExportProps) {
     setRunning(true)
     setProgress(null)
     setIncomplete(null)
-    const query = scope === 'listed' ? { only: listed.join('_') } : search
+    const query = scope === 'listed' ? { only: listed.join('_'), isolationLevel: search['isolationLevel'] } : search
     const parts: Blob[] = []
     let problems: string[] = []
     try {
@@ -71,6 +71,9 @@ export function ExportDialog({ topic, listed, search, onClose }: ExportProps) {
       <div class="muted">
         The file holds whole records as they are stored, oldest first in each partition. <code>odradek produce -i json</code> reads it.
       </div>
+      {search['isolationLevel'] === 'read_uncommitted' && (
+        <Notice tone="warn">The file includes aborted and open transactions. A replay gives their records to all consumers.</Notice>
+      )}
       {progress !== null && (
         <div role="status">
           {count(progress.scanned)} scanned · {count(progress.exported)} exported · {bytes(progress.sizeBytes)}

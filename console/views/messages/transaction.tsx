@@ -1,5 +1,7 @@
+import type { ScanUpdate } from '../../../src/admin/records/scan-update.ts'
 import type { TransactionState } from '../../../src/client/records/topic-record.ts'
-import { Badge } from '../../ui/index.ts'
+import { plural } from '../../lib/format.ts'
+import { Badge, Notice } from '../../ui/index.ts'
 
 export const transactionTexts: Readonly<Record<TransactionState, string>> = {
   committed: 'The transaction was committed.',
@@ -19,5 +21,15 @@ export function TransactionBadge({ state }: { state: TransactionState | undefine
         {labels[state]}
       </Badge>{' '}
     </>
+  )
+}
+
+export function WithheldNotice({ update, allRecordsHref }: { update: ScanUpdate | null; allRecordsHref: string }) {
+  const offsets = update?.offsetsWithheld ?? 0
+  if (offsets === 0) return null
+  return (
+    <Notice actions={<a href={allRecordsHref}>Show all records</a>}>
+      An open transaction withholds {plural(offsets, 'offset')}, including any committed records behind it.
+    </Notice>
   )
 }

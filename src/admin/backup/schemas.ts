@@ -5,8 +5,7 @@ import { jsonObjectOf } from '../../base/json.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
-import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import { type DecodedRecord, decodeRecords } from '../../protocol/records/records.ts'
+import type { DecodedRecord } from '../../protocol/records/records.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { readRecords } from '../records/read-records.ts'
 import { registerWithId } from '../schema-registry/import-schemas.ts'
@@ -14,6 +13,7 @@ import { RegistryClient } from '../../client/registry/registry-client.ts'
 import { RegistryError, unlessMissing } from '../../client/registry/registry-error.ts'
 import { clusterTransport } from '../../client/registry/transports.ts'
 import type { BackupTopic } from './manifest.ts'
+import { committedRecords } from './committed-records.ts'
 import { readBatches } from './read-batches.ts'
 import type { Repository } from './repository.ts'
 import { addSettings, compareSettings, type SchemaSetting } from './schema-settings.ts'
@@ -35,8 +35,7 @@ const remedy = 'Restore into another cluster, or pass --skip-schemas if the topi
 export async function planSchemas(client: AdminClient, repository: Repository, topic: BackupTopic, isWhole: boolean): Promise<SchemasPlan> {
   const [backup, current] = [new RegistryState(), new RegistryState()]
   for (const partition of topic.partitions)
-    for await (const { batches } of readBatches(repository, partition, partition.logStartOffset))
-      for (const { at, header } of batchHeaders(batches)) if (!header.isControl) replay(backup, decodeRecords(batches, at))
+    for await (const records of committedRecords(readBatches(repository, partition, partition.logStartOffset))) replay(backup, records)
   for await (const { records } of readRecords(client, { topic: SCHEMAS_TOPIC, from: { type: 'start' }, toEnd: true }))
     replay(current, records)
   const plan = compareSchemas(backup, current)

@@ -103,7 +103,7 @@ async function openFetcher(
   initialPartitions: ReadonlySet<string>,
   options: GroupReadOptions,
 ): Promise<Fetcher> {
-  const { from, toEnd, readCommitted = false, decompressedBytesMax } = options
+  const { from, toEnd, readCommitted = true, decompressedBytesMax } = options
   const { view } = topicIds
   const { client } = view
   const committed = await stableOffsets(client, generation)

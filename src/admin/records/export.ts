@@ -4,6 +4,7 @@ import { earliestTimestamp, latestTimestamp } from '../../network/client/offsets
 import type { OffsetRange } from '../../client/records/fetcher.ts'
 import { selectPartitions } from '../../client/records/positions.ts'
 import { type ConsumedRecord, contentBytes } from '../../client/records/topic-record.ts'
+import { awaitOpenTransactions, describeWithheld } from './open-transactions.ts'
 import { recordToJson } from './record-json.ts'
 import type { ScanOptions } from './scan.ts'
 import type { ScanUpdate, StopReason } from './scan-update.ts'
@@ -74,11 +75,16 @@ export async function* exportRecords(client: AdminClient, options: ExportOptions
       if (clock.mono() - pending.since >= updateIntervalMs) yield update(null)
     }
   }
-  for (const [partition, offset] of unread?.values() ?? []) {
-    if (!reader.unavailable.has(partition))
-      reader.warn(partition, `Found no record at offset ${offset} of partition ${partition}. It may have been deleted or compacted.`)
-  }
+  warnOfMissing(reader, unread?.values() ?? [], options)
   return yield update(reader.unavailable.size > 0 ? 'unavailable' : 'end')
+}
+
+function warnOfMissing(reader: TopicReader, places: Iterable<Place>, { readCommitted }: ExportOptions): void {
+  const causes = `It may have been deleted or compacted${readCommitted ? ', or a transaction may be open or aborted' : ''}.`
+  for (const [partition, offset] of places) {
+    if (!reader.unavailable.has(partition))
+      reader.warn(partition, `Found no record at offset ${offset} of partition ${partition}. ${causes}`)
+  }
 }
 
 function lineOf(record: ConsumedRecord, reader: TopicReader): string | null {
@@ -91,6 +97,8 @@ function lineOf(record: ConsumedRecord, reader: TopicReader): string | null {
 async function rangesOf(client: AdminClient, reader: TopicReader, options: ExportOptions): Promise<OffsetRange[]> {
   const { topic, partitions, only, from } = options
   const selected = await selectPartitions(client, topic, partitions ?? only?.map(([partition]) => partition))
+  if (options.readCommitted && only === undefined)
+    for (const range of await awaitOpenTransactions(client, selected)) reader.warn(range.partition, describeWithheld([range]))
   const starts = await reader.offsets(selected, from.type === 'time' ? from.timestamp : earliestTimestamp)
   return Array.from(await reader.offsets(selected, latestTimestamp), ([partition, endOffset]) => {
     const offset = Math.max(starts.get(partition) ?? endOffset, from.type === 'offset' ? from.offset : 0)

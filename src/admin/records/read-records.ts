@@ -20,10 +20,10 @@ export interface ReadOptions extends Pick<FetcherOptions, 'toEnd' | 'readCommitt
 
 /**
  * Reads topics without a consumer group, in order within each partition. It fetches only as fast as the caller iterates, and decodes in
- * time slices. It has connections of its own, which close when the iteration ends for any reason.
+ * time slices. It has connections of its own, which close when the iteration ends for any reason. `readCommitted` is true by default.
  */
 export async function* readRecords(client: AdminClient, options: ReadOptions): AsyncGenerator<RecordPage, void, undefined> {
-  const { topic, partitions, from, toEnd, readCommitted = false, decompressedBytesMax, signal } = options
+  const { topic, partitions, from, toEnd, readCommitted = true, decompressedBytesMax, signal } = options
   const isInRange = timeRangeTest(from, options.until)
   const own = client.fork(client.options.signal)
   signal?.addEventListener('abort', own.close)

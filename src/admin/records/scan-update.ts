@@ -15,6 +15,8 @@ export interface ScanUpdate {
   readonly skipped: number
   readonly bytesRead: number
   readonly offsetsRemaining: number
+  /** The offsets behind open transactions, which a `read_committed` read does not reach. */
+  readonly offsetsWithheld: number
   readonly warnings: readonly ReadWarning[]
   /** Continues directly after the records of this update. Null if nothing remains. */
   readonly cursor: string | null

@@ -110,7 +110,7 @@ export class Scan {
     const { topic, from } = this.options
     const cursor = this.options.cursor === undefined ? null : parseCursor(this.options.cursor)
     const selected = await selectPartitions(this.client, topic, cursor === null ? this.options.partitions : [...cursor.keys()])
-    const [starts, ends] = await Promise.all([reader.offsets(selected, earliestTimestamp), reader.offsets(selected, latestTimestamp)])
+    const [starts, ends] = await Promise.all([reader.offsets(selected, earliestTimestamp), reader.endOffsets(selected)])
     const positions = cursor ?? (from.type === 'time' ? await reader.offsets(selected, from.timestamp) : null)
     this.postponed = [...(cursor ?? [])].filter(([partition]) => reader.unavailable.has(partition))
     this.partitions = selected.flatMap(({ partition }) => {
@@ -235,7 +235,7 @@ export class Scan {
       if (remaining > 0) offsets.push([partition, position])
       offsetsRemaining += remaining
     }
-    const { bytesRead, warnings } = this.reader
+    const { bytesRead, offsetsWithheld, warnings } = this.reader
     return {
       records,
       scanned,
@@ -243,6 +243,7 @@ export class Scan {
       skipped: 0,
       bytesRead,
       offsetsRemaining,
+      offsetsWithheld,
       warnings: [...warnings],
       cursor: formatCursor(offsets),
       stopReason,

@@ -1,6 +1,5 @@
 import type { Millis, Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { latestTimestamp } from '../../network/client/offsets.ts'
 import type { OffsetRange } from '../../client/records/fetcher.ts'
 import { selectPartitions } from '../../client/records/positions.ts'
 import { listedRecordLimits, recordExcerpt, type RecordExcerpt } from './record-excerpt.ts'
@@ -33,12 +32,13 @@ export async function* tailRecords(client: AdminClient, options: TailOptions): A
   const positions = options.cursor === undefined ? new Map<number, Offset>() : parseCursor(options.cursor)
   const counts = { scanned: 0, matched: 0, skipped: 0 }
   const update = (records: readonly RecordExcerpt[]): ScanUpdate => {
-    const { bytesRead, warnings } = reader
+    const { bytesRead, offsetsWithheld, warnings } = reader
     return {
       records,
       ...counts,
       bytesRead,
       offsetsRemaining: 0,
+      offsetsWithheld,
       warnings: [...warnings],
       cursor: formatCursor(positions),
       stopReason: null,
@@ -52,7 +52,7 @@ export async function* tailRecords(client: AdminClient, options: TailOptions): A
     const partitions = await selectPartitions(client, topic, options.partitions)
     firstPartitionCount ??= partitions.length
     const ranges: OffsetRange[] = []
-    for (const [partition, end] of await reader.offsets(partitions, latestTimestamp)) {
+    for (const [partition, end] of await reader.endOffsets(partitions)) {
       const isAdded = options.partitions === undefined && partition >= firstPartitionCount
       const position = positions.get(partition) ?? (isAdded ? 0 : end)
       const offset: Offset = isOverLimit ? Math.max(position, end) : position

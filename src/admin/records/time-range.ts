@@ -5,11 +5,12 @@ import { AdminError } from '../../network/client/admin-error.ts'
 
 /**
  * Tests whether a record's timestamp is before `until`, and not before a time in `from`. Producers choose the timestamps, so any later offset
- * can be in the range, and a reader must continue to the end of the log. Without `until`, `from` is only a position, and every record passes.
+ * can be inside or outside the range, and a reader must continue to the end of the log.
  */
 export function timeRangeTest(from: Position | undefined, until: Timestamp | undefined): (record: ConsumedRecord) => boolean {
-  if (until === undefined) return () => true
+  if (until === undefined && from?.type !== 'time') return () => true
   const since = from?.type === 'time' ? from.timestamp : 0
-  if (until <= since) throw new AdminError('INVALID_ARGUMENT', 'The time range is empty. Choose an end that is later than its start.')
-  return ({ timestamp }) => timestamp >= since && timestamp < until
+  const end = until ?? Infinity
+  if (end <= since) throw new AdminError('INVALID_ARGUMENT', 'The time range is empty. Choose an end that is later than its start.')
+  return ({ timestamp }) => timestamp >= since && timestamp < end
 }

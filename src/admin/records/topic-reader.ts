@@ -3,11 +3,12 @@ import type { Offset, Timestamp, TopicPartition } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
-import { listOffsets } from '../../network/client/offsets.ts'
+import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { Fetcher, type OffsetRange } from '../../client/records/fetcher.ts'
 import type { Position } from '../../client/records/positions.ts'
 import { type ConsumedRecord, contentBytes } from '../../client/records/topic-record.ts'
 import { type DecodedRecord, fieldNames, type RecordDecoder } from '../../client/records/decoded-record.ts'
+import { withheldRanges } from './open-transactions.ts'
 import { matchRecord, type RecordFilter, searchInSlices } from './record-filter.ts'
 import { timeRangeTest } from './time-range.ts'
 
@@ -51,6 +52,8 @@ const listTimeoutMs = 2_000
 export class TopicReader {
   /** The greater of the fetched and the decompressed bytes, summed over all reads. */
   bytesRead = 0
+  /** The offsets that open transactions withheld at the last `endOffsets`. */
+  offsetsWithheld = 0
   readonly warnings: ReadWarning[] = []
   readonly unavailable = new Set<number>()
   private readonly client: AdminClient
@@ -72,6 +75,21 @@ export class TopicReader {
       else if (at.offset !== null) offsets.set(at.partition, at.offset)
     }
     return offsets
+  }
+
+  /** Like `offsets` for the ends of the partitions. It also updates `offsetsWithheld`. */
+  async endOffsets(partitions: readonly TopicPartition[]): Promise<Map<number, Offset>> {
+    const [ends, withheld] = await Promise.all([
+      this.offsets(partitions, latestTimestamp),
+      this.options.readCommitted
+        ? withheldRanges(
+            this.client,
+            partitions.filter((it) => !this.unavailable.has(it.partition)),
+          )
+        : [],
+    ])
+    this.offsetsWithheld = withheld.reduce((sum, it) => sum + it.endOffset - it.offset, 0)
+    return ends
   }
 
   /** Yields the records of the ranges in pages, which are empty while nothing arrives. */

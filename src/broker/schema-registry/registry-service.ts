@@ -1,8 +1,11 @@
 import { messageOf } from '../../base/log-text.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { schemaIdsOf } from '../../metadata/schema-ids.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler } from '../../network/server/handlers.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
+import { noRegistryStatus } from '../../protocol/schema-registry-api.ts'
 import type { ControllerChannel } from '../channels/controller-channel.ts'
 import { type CreateAnalyzer, type RegistryRequest, type RegistryResponse, requestBodyBytesMax } from './contract.ts'
 import { cleanupPolicyProblem, damageFindings, logStartProblem } from './damage.ts'
@@ -68,13 +71,16 @@ export class SchemaRegistryService {
 }
 
 /** CallSchemaRegistry (20070). It serves the REST API to the principal of a Kafka connection. */
-export function callSchemaRegistryHandler(service: SchemaRegistryService | null): Handler<'callSchemaRegistry'> {
+export function callSchemaRegistryHandler(
+  service: SchemaRegistryService | null,
+  view: TopicContext['view'],
+): Handler<'callSchemaRegistry'> {
   return async ({ method, path, body }, context) => {
     if (service === null)
       return {
         errorCode: ErrorCode.RESOURCE_NOT_FOUND,
         errorMessage: 'This broker has no schema registry.',
-        status: 0,
+        status: statusWithoutRegistry(view.image),
         body: Buffer.alloc(0),
       }
     const access = accessOf(context)
@@ -85,4 +91,9 @@ export function callSchemaRegistryHandler(service: SchemaRegistryService | null)
         : await service.handle({ method, path, body: body.toString(), actor: actorOf(context), may })
     return { errorCode: ErrorCode.NONE, status: response.status, body: Buffer.from(response.body) }
   }
+}
+
+function statusWithoutRegistry(image: ClusterImage): number {
+  if (schemaIdsOf(image).highestId === 0) return noRegistryStatus.neverUsed
+  return [...image.brokers.all()].some((it) => it.fenced) ? noRegistryStatus.usedAndBrokerDown : noRegistryStatus.used
 }

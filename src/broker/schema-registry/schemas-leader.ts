@@ -11,6 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { checkInPieces } from '../../protocol/records/leader-checks.ts'
 import type { Message } from '../../protocol/schema.ts'
+import { withoutAbortedBatches } from '../replicas/without-aborted.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
@@ -86,11 +87,17 @@ export class SchemasLeader {
       return outcome(ErrorCode.OFFSET_NOT_AVAILABLE, 'the leader cannot yet confirm that it has the latest records')
     const generation = this.generationOf(partition)
     const offset = request.generation === generation ? request.offset : log.logStartOffset
-    const complete = { ...outcome(ErrorCode.NONE), generation, highWatermark, nextOffset: highWatermark }
-    if (offset === highWatermark) return complete
-    const read = await log.read(offset, readBytesMax, highWatermark, true)
-    if (read.kind !== 'read' || this.generationOf(partition) !== generation) return outcome(ErrorCode.OFFSET_NOT_AVAILABLE)
-    return read.sizeBytes === 0 ? complete : { ...complete, batches: Buffer.concat(read.records), nextOffset: read.endOffset }
+    // Like a read_committed consumer. No write of a registry lies behind an open transaction, because `append` refuses it.
+    const end = log.lastStableOffset(highWatermark)
+    const complete = { ...outcome(ErrorCode.NONE), generation, highWatermark: end, nextOffset: end }
+    if (offset === end) return complete
+    const read = await log.read(offset, readBytesMax, end, true)
+    if (read.kind !== 'read') return outcome(ErrorCode.OFFSET_NOT_AVAILABLE)
+    const aborted = read.sizeBytes === 0 ? [] : await log.abortedTransactions(read)
+    if (aborted === null || this.generationOf(partition) !== generation) return outcome(ErrorCode.OFFSET_NOT_AVAILABLE)
+    if (read.sizeBytes === 0) return complete
+    const { records } = aborted.length === 0 ? read : withoutAbortedBatches({ ...read, aborted })
+    return { ...complete, batches: Buffer.concat(records), nextOffset: read.endOffset }
   }
 
   private conflictsToPrecede(): number {
@@ -110,6 +117,8 @@ export class SchemasLeader {
       const { log, replica } = partition
       const leadership = replica.appendError(acksAll)
       if (leadership !== ErrorCode.NONE) return void (result = outcome(leadership))
+      if (log.lastStableOffset(replica.highWatermark) < replica.highWatermark)
+        return void (result = outcome(ErrorCode.OFFSET_NOT_AVAILABLE, 'a producer has an open transaction in it'))
       if (request.generation === this.generationOf(partition) && request.offset === log.logEndOffset) {
         const appended = partition.appendAsLeader(checked.records, rules.now)
         result = appended.kind === 'refused' ? outcome(appended.error, appended.message) : outcome(ErrorCode.NONE)

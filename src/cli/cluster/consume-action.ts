@@ -1,9 +1,10 @@
 import { fstatSync } from 'node:fs'
-import type { Position } from '../../client/records/positions.ts'
+import { type Position, selectPartitions } from '../../client/records/positions.ts'
 import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'
+import { awaitOpenTransactions, describeWithheld, type WithheldRange } from '../../admin/records/open-transactions.ts'
 import { type ReadOptions, readRecords } from '../../admin/records/read-records.ts'
 import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
-import type { Context } from './context.ts'
+import { CommandError, type Context } from './context.ts'
 import { counted } from './output.ts'
 import { decoderFor } from './record-decoder.ts'
 import { type OutputFlags, recordFormatter } from './record-output.ts'
@@ -41,6 +42,7 @@ export async function consume(context: Context, topics: readonly string[], flags
     readCommitted: flags.isolationLevel === 'read_committed',
     decompressedBytesMax,
   }
+  const withheld = await awaitWithheld(context, topics, flags)
   let count = 0
   let activeAt: Millis | null = null
   const onAssigned = (partitions: readonly TopicPartition[]): void => {
@@ -69,8 +71,22 @@ export async function consume(context: Context, topics: readonly string[], flags
     if (toEnd && stderr.isTTY === true && isFile(stdout))
       context.progress(`${counted(count, 'record')} read, ${progress.offsetsRemaining} to go`)
     if (activeAt === null || records.length > 0) activeAt = performance.now()
-    else if (progress.offsetsRemaining === 0 && performance.now() - activeAt >= idleTimeout) return
+    else if (progress.offsetsRemaining === 0 && performance.now() - activeAt >= idleTimeout) break
   }
+  checkComplete(withheld, count === flags.maxRecords)
+}
+
+async function awaitWithheld(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<readonly WithheldRange[]> {
+  if (flags.toEnd !== true || flags.isolationLevel !== 'read_committed') return []
+  const selected = await Promise.all([...new Set(topics)].map((it) => selectPartitions(context.client, it, flags.partition)))
+  return awaitOpenTransactions(context.client, selected.flat())
+}
+
+/** A copy that ends at an open transaction must not look complete. */
+function checkComplete(withheld: readonly WithheldRange[], hasAllWanted: boolean): void {
+  if (withheld.length === 0 || hasAllWanted) return
+  const advice = 'Repeat the command when it has ended, or pass --isolation-level read_uncommitted.'
+  throw new CommandError(`The output is incomplete. ${describeWithheld(withheld)} ${advice}`)
 }
 
 /** The reader of a pipe may write to the same terminal, where a progress line would mix with its output. */

@@ -29,7 +29,8 @@ const escapes: Readonly<Record<string, string>> = { '\\n': '\n', '\\r': '\r', '\
 /** Without `escape`, keys, values and headers keep their exact bytes. @throws CommandError for an invalid format */
 export function compileFormat(format: string, escape: Show | null): (record: ConsumedRecord) => Buffer {
   const tokens: readonly string[] = format.match(/\\x[\da-fA-F]{2}|[%\\].?|[^%\\]+/gsu) ?? []
-  if (escape !== null && tokens.includes('%R')) throw usageError('%R in --format prints a binary length, so it needs --raw.')
+  if (escape !== null && tokens.includes('%R'))
+    throw usageError('%R in --format prints a binary length, so it needs a pipe, a file or --raw.')
   const parts = tokens.map(partOf)
   const show: Show = escape ?? ((bytes) => bytes)
   return (record) => joined(parts.map((part) => part(record, show)))

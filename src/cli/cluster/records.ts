@@ -82,9 +82,9 @@ export function addRecordCommands(program: Command, run: Run): void {
     .option('--idle-timeout <duration>', 'exit when no record has arrived for this time', parseDuration)
     .option('-p, --partition <n,…>', 'partitions to read (repeatable; default: all)', parsePartitions)
     .addOption(
-      new Option('--isolation-level <level>', 'read_committed omits open and aborted transactions')
+      new Option('--isolation-level <level>', 'read_uncommitted also prints open and aborted transactions')
         .choices(['read_uncommitted', 'read_committed'])
-        .default('read_uncommitted'),
+        .default('read_committed'),
     )
     .option('-K, --key-separator <text>', 'print the key and this text before each value; \\t is a tab', parseSeparator)
     .addOption(
@@ -93,7 +93,12 @@ export function addRecordCommands(program: Command, run: Run): void {
         'as in kcat: %t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %h headers, \\n',
       ).conflicts('keySeparator'),
     )
-    .option('--raw', 'print the exact bytes, without escaping control characters')
+    .addOption(
+      new Option('--null-text <text>', 'print this for a null key or value (default: null in a terminal, otherwise nothing)').conflicts(
+        'format',
+      ),
+    )
+    .option('--raw', 'print the stored bytes: no schema applies, and a terminal gets no escapes')
   withDecodeOptions(consume).action((topics: string[], flags: ConsumeFlags, command: Command) =>
     run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
   )

@@ -68,7 +68,9 @@ export async function show(
   const found = await explained<StoredSchema>('show the schema', async () =>
     id === undefined ? client.version(...parseSubject(choice ?? ''), { deleted }) : { id, ...(await client.stored(id)) },
   )
-  context.print(found, () => indented(found).trimEnd().replaceAll('\t', '  ').split(/\r?\n/))
+  const text = indented(found).trimEnd()
+  if (context.flags.output !== 'json' && context.terminal.stdout.isTTY !== true) await context.write(`${text}\n`)
+  else context.print(found, () => text.replaceAll('\t', '  ').split(/\r?\n/))
   if (context.flags.output !== 'json') for (const it of found.references) context.note(`Reference: ${it.name}=${it.subject}@${it.version}`)
 }
 

@@ -82,8 +82,13 @@ export async function openEncoder(context: Context, topic: string, flags: Encode
 export async function findEncoder(context: Context, topic: string): Promise<RecordEncoder | null> {
   const registry = openRegistry(context, undefined)
   const advice = 'Pass --no-encode to write the input unchanged.'
-  const find = () => registry.client.subject(`${topic}-value`).catch(ignoring('absent', 'missing'))
-  const found = await explained(`look up the schema of topic ${topic}`, find, { unavailable: advice, unusable: advice, denied: advice })
+  const find = () => registry.client.subject(`${topic}-value`).catch(ignoring('missing'))
+  const found = await explained(`look up the schema of topic ${topic}`, find, {
+    absent: advice,
+    unavailable: advice,
+    unusable: advice,
+    denied: advice,
+  })
   return found && encoderOf(registry, [{ ...found, name: 'value', message: undefined }])
 }
 

@@ -25,7 +25,7 @@ test('the console tools translate to produce and consume', () => {
     odradekArguments(
       'kafka-console-consumer --bootstrap-server=a:1 --topic t --partition 1 --offset 7 --timeout-ms 500 --property key.separator=:',
     ),
-    'consume --bootstrap-server=a:1 --from=7 --partition=1 --idle-timeout=500 --isolation-level=read_uncommitted -- t',
+    'consume --bootstrap-server=a:1 --from=7 --partition=1 --idle-timeout=500 --isolation-level=read_committed --null-text=null -- t',
   )
   assert.match(odradekArguments('kafka-console-consumer -b a:1 --topic t --group g'), / --group=g /)
 })

@@ -303,7 +303,7 @@ function defineConsumer(command: Command): () => ToolAction {
     .addOption(new Option('--offset <offset>', 'a number, earliest or latest; needs --partition').conflicts('fromBeginning'))
     .option('--max-messages <count>', 'exit after this many records')
     .option('--timeout-ms <ms>', 'exit if no record arrives for this long')
-    .option('--isolation-level <level>', 'read_committed or read_uncommitted', 'read_uncommitted')
+    .option('--isolation-level <level>', 'read_committed or read_uncommitted', 'read_committed')
   return () => {
     const flags = command.opts<ConsumerFlags>()
     const { offset = flags.fromBeginning === true ? 'earliest' : 'latest' } = flags
@@ -316,6 +316,7 @@ function defineConsumer(command: Command): () => ToolAction {
       'max-records': flags.maxMessages === '-1' ? undefined : flags.maxMessages,
       'idle-timeout': flags.timeoutMs,
       'isolation-level': flags.isolationLevel,
+      'null-text': 'null',
     })
   }
 }

@@ -1,9 +1,9 @@
 import type { HttpResponse } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { type AdminError, check, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
+import { AdminError, check, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { callSchemaRegistryApi } from '../../protocol/schema-registry-api.ts'
+import { callSchemaRegistryApi, noRegistryStatus } from '../../protocol/schema-registry-api.ts'
 
 export interface RegistryCall {
   readonly method: string
@@ -29,7 +29,11 @@ export async function callClusterRegistry(client: AdminClient, { method, path, b
       // A hung broker must not use up the time of the request.
       if (id !== preferred) await client.probe(id, probeTimeoutMs)
       const response = await client.toBroker(id, callSchemaRegistryApi, { method, path, body: Buffer.from(body) }, { retry: false })
-      if (response.errorCode === ErrorCode.RESOURCE_NOT_FOUND) continue
+      if (response.errorCode === ErrorCode.RESOURCE_NOT_FOUND) {
+        if (response.status === noRegistryStatus.usedAndBrokerDown)
+          outage ??= new AdminError('BROKER_NOT_AVAILABLE', 'No live broker runs the registry, and a broker is down.')
+        continue
+      }
       check(response.errorCode, 'call the schema registry', response.errorMessage)
       const result = { status: response.status, body: response.body.toString() }
       if (result.status !== 503) {

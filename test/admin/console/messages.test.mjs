@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { after, before, describe, test } from 'node:test'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
-import { append, createTopic } from '../../rig/records.mjs'
+import { append, createTopic, transactionalWriter } from '../../rig/records.mjs'
 
 describe('the Messages tab', { skip: withoutChromium }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -48,7 +48,7 @@ describe('the Messages tab', { skip: withoutChromium }, () => {
     assert.deepEqual(await values.allTextContents(), ['order 109.', 'order 119.'])
   })
 
-  test('a time range uses the local zone, and stays in the address', async (t) => {
+  test('a time range omits older records at later offsets, uses the local zone, and stays in the address', async (t) => {
     const noon = Date.parse('2020-07-01T12:00+09:00')
     await createTopic(cluster, 'late', 1)
     await append(
@@ -58,7 +58,8 @@ describe('the Messages tab', { skip: withoutChromium }, () => {
       [0, 5, -1, 4].map((it) => ({ value: Buffer.from(`minute ${it}`), timestamp: noon + it * 60_000 })),
     )
     const page = await open(t, 'late', `?from=time&at=${noon}`, { timezoneId: 'Asia/Tokyo' })
-    await page.getByText('Scan complete').waitFor()
+    await page.getByText('4 scanned · 3 matched').waitFor()
+    assert.deepEqual(await page.locator('.record-value').allTextContents(), ['minute 0', 'minute 5', 'minute 4'])
     await page.getByLabel('Until (UTC+9)').fill('2020-07-01T12:05')
     await page.getByRole('button', { name: 'Search', exact: true }).click()
     await page.reload()
@@ -106,6 +107,36 @@ describe('the Messages tab', { skip: withoutChromium }, () => {
     await page.getByRole('button', { name: 'Download' }).click()
     await page.getByText('Skipped the record at offset 0 of partition 1').waitFor()
     assert.deepEqual(await download('Save anyway'), ['payments.incomplete.jsonl', ...values])
+  })
+
+  test('lists and exports committed records, and says when an open transaction withholds others', async (t) => {
+    await createTopic(cluster, 'ledger', 1)
+    const writer = await transactionalWriter(cluster, 'ledger', 'ledger')
+    for (const value of ['refund', 'payment', 'pending']) {
+      await writer.write(value)
+      if (value !== 'pending') await writer.end(value === 'payment')
+    }
+    const page = await open(t, 'ledger')
+    /** @param {string} name */
+    const download = async (name) => {
+      const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name }).click()])
+      const lines = (await readFile(await file.path(), 'utf8')).trimEnd().split('\n')
+      return lines.map((it) => JSON.parse(it).value)
+    }
+    await page.getByText('An open transaction withholds 1 offset').waitFor()
+    assert.deepEqual(await page.locator('.record-value').allTextContents(), ['payment'])
+    await page.getByRole('button', { name: 'Export' }).click()
+    await page.getByRole('dialog').getByLabel('Records').selectOption('all')
+    await page.getByRole('button', { name: 'Download' }).click()
+    await page.getByText('withholds all records of ledger-0 from offset 4').waitFor()
+    assert.deepEqual(await download('Save anyway'), ['payment'])
+    await page.keyboard.press('Escape')
+
+    await page.getByRole('link', { name: 'Show all records' }).click()
+    await page.getByText('3 scanned · 3 matched').waitFor()
+    await page.getByRole('button', { name: 'Export' }).click()
+    await page.getByText('The file includes aborted and open transactions').waitFor()
+    assert.deepEqual(await download('Download'), ['refund', 'payment', 'pending'])
   })
 
   test('a live tail pauses, resumes and counts skipped records', async (t) => {

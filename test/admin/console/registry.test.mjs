@@ -130,7 +130,7 @@ describe('schemas and records in the console', { skip: withoutChromium }, () => 
     await writer.write('first')
     await writer.end(false)
     await writer.write('second')
-    const page = await open(t, '/topics/payments/messages')
+    const page = await open(t, '/topics/payments/messages?isolation=read_uncommitted')
     await page.getByText('open transaction second').waitFor()
     await assertNoSidewaysScroll(page)
     await writer.end(true)
@@ -154,6 +154,7 @@ describe('schemas and records in the console', { skip: withoutChromium }, () => 
     await press(page, 'Restore topic')
     await page.getByRole('link', { name: 'refunds' }).click()
     await page.getByRole('link', { name: 'Messages' }).click()
+    await page.getByLabel('Transactions').selectOption('read_uncommitted')
     await page.getByText('aborted first').waitFor()
 
     await press(page, 'Empty')

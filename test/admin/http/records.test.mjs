@@ -99,6 +99,9 @@ test('a time range selects the same records in a scan, an export and consume, wi
   )
   const [from, end] = [startedAt + 5, startedAt + 8]
   assert.equal((await scanAll('late', `timestamp=${from}&until=${end}&limit=1`)).values.join(), '5,7,6')
+  const since = times.filter((it) => it >= 5).join()
+  assert.equal((await scanAll('late', `timestamp=${from}&limit=1`)).values.join(), since)
+  assert.equal((await exportOf('late', `timestamp=${from}`)).values.join(), since)
   assert.equal((await scanAll('late', `until=${end}&limit=2`)).values.join(), '6,7,2,5,1')
   assert.equal((await exportOf('late', `timestamp=${from}&until=${end}`)).values.join(), '5,7,6')
   assert.match((await failureOf(`/topics/late/records/scan?timestamp=${end}&until=${from}`)).message, /range is empty/)
@@ -205,15 +208,20 @@ test('a scan crosses the gaps of a compacted topic', async () => {
   assert.deepEqual((await scan('compacted', 'offset=1')).values, ['n4999', 'last'])
 })
 
-test('read_committed omits aborted and open transactions, and no scan shows a marker', async () => {
+test('scans, exports and copies omit aborted and open transactions by default, and no scan shows a marker', async () => {
   await createTopic(cluster, 'transactions')
   const writer = await transactionalWriter(cluster, 'transactions', 'writer')
   for (const value of ['committed', 'aborted', 'open']) {
     await writer.write(value)
     if (value !== 'open') await writer.end(value === 'committed')
   }
-  assert.deepEqual((await scan('transactions')).values, ['open', 'aborted', 'committed'])
-  assert.deepEqual((await scan('transactions', 'isolationLevel=read_committed')).values, ['committed'])
+  assert.deepEqual((await scan('transactions', 'isolationLevel=read_uncommitted')).values, ['open', 'aborted', 'committed'])
+  assert.deepEqual((await scan('transactions')).values, ['committed'])
+  assert.deepEqual((await exportOf('transactions')).values, ['committed'])
+  await createTopic(cluster, 'replayed')
+  const copy = (body) => api.request('POST', '/topics/transactions/partitions/0/records/2/copy', { topic: 'replayed', ...body })
+  assert.equal((await copy({})).body.code, 'RECORD_NOT_COMMITTED')
+  assert.equal((await copy({ isolationLevel: 'read_uncommitted' })).body.offset, 0)
   assert.equal((await api.request('GET', '/topics/transactions/partitions/0/records/1')).status, 404)
 })
 
@@ -236,7 +244,7 @@ test('records have the state of their transaction, also if its marker is far awa
     await b.write(value)
     if (value !== 'open') await b.end(value === 'committed')
   }
-  const { records } = await scan('states', 'from=oldest')
+  const { records } = await scan('states', 'from=oldest&isolationLevel=read_uncommitted')
   assert.equal(records.length, 11)
   for (const { value, transaction } of records) assert.equal(transaction, value.isTruncated ? undefined : value.data)
   assert.equal((await api.get('/topics/states/partitions/0/records/0')).transaction, 'aborted')

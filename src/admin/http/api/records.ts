@@ -74,11 +74,13 @@ const update = v.object({
   skipped: described(v.number(), 'The offsets that a live tail passed over to stay within its rate limits.'),
   bytesRead: v.number(),
   offsetsRemaining: v.number(),
+  offsetsWithheld: described(v.number(), 'The offsets behind open transactions, which read_committed does not reach.'),
   warnings: v.array(v.object({ partition: v.number(), message: v.string() })),
   cursor: described(v.nullable(v.string()), 'Repeat the request with this cursor to continue. Null if nothing remains.'),
   stopReason: described(v.nullable(v.picklist(stopReasons)), 'Set in the last update.'),
 })
 
+const isolationLevelField = v.optional(v.picklist(['read_uncommitted', 'read_committed']), 'read_committed')
 const exactFilter = v.optional(v.pipe(v.string(), v.maxLength(exactFilterCharsMax)))
 const decodeQuery = v.object({
   decode: described(v.optional(v.picklist(['true', 'false']), 'true'), 'false ignores all schemas, and returns the stored bytes.'),
@@ -94,7 +96,7 @@ const readQuery = {
   ),
   key: described(exactFilter, 'The whole key, as text.'),
   field: described(exactFilter, 'PATH=VALUE: a field of a JSON value, such as customer.id=42 or items[*].sku=A7.'),
-  isolationLevel: v.optional(v.picklist(['read_uncommitted', 'read_committed']), 'read_uncommitted'),
+  isolationLevel: described(isolationLevelField, 'read_uncommitted also returns open and aborted transactions.'),
   cursor: described(v.optional(v.string()), 'From an update of the same request.'),
 }
 
@@ -102,11 +104,8 @@ const scanQuery = v.object({
   ...readQuery,
   from: described(v.optional(v.picklist(['newest', 'oldest'])), 'newest, the default, scans backward.'),
   offset: described(v.optional(integerParam(0)), 'Scans forward from this offset.'),
-  timestamp: described(v.optional(integerParam(0)), 'Scans forward from this time, in milliseconds since 1970.'),
-  until: described(
-    v.optional(integerParam(0)),
-    'Omits the records from this time on. With timestamp, it also omits older records at later offsets.',
-  ),
+  timestamp: described(v.optional(integerParam(0)), 'Scans forward, and omits the records before this time, in milliseconds since 1970.'),
+  until: described(v.optional(integerParam(0)), 'Omits the records from this time on.'),
   limit: described(v.optional(integerParam(1, scanRecordsMax)), `The records to return. Default: ${scanRecordsDefault}.`),
   bytesMax: described(v.optional(integerParam(1, scanBytesMax)), 'Lowers the bytes after which the scan stops.'),
 })
@@ -151,6 +150,7 @@ const copyRequest = v.strictObject({
   topic: topicName,
   partition: described(v.optional(integerField(...ranges.partition)), 'Default: the same partition of the same topic; otherwise by key.'),
   keepTimestamp: described(v.optional(v.boolean(), false), 'Default: the copy has the current time.'),
+  isolationLevel: described(isolationLevelField, 'Only read_uncommitted copies a record whose transaction is not committed.'),
 })
 const copyImpact = v.object({
   ...produceImpact.entries,
@@ -245,6 +245,12 @@ function withRecord<T>(
 async function planCopy(context: RequestContext, source: ConsumedRecord, target: Shape<typeof copyRequest>): Promise<RecordToProduce> {
   const { key, value, headers } = source
   requireOnTopic(context, 'WRITE', target.topic, 'copy the record')
+  if (target.isolationLevel === 'read_committed' && (source.transaction ?? 'committed') !== 'committed')
+    throw new ApiError(
+      409,
+      'RECORD_NOT_COMMITTED',
+      `The record's transaction is ${source.transaction}, but all consumers would receive a copy. To copy it anyway, use read_uncommitted.`,
+    )
   // The record's producer may use another partitioner, so a replay stays in its partition.
   const chosen = target.partition ?? (target.topic === source.topic ? source.partition : undefined)
   const partitions = await selectPartitions(context.admin, target.topic, chosen === undefined ? undefined : [chosen])
@@ -343,9 +349,10 @@ export const recordRoutes: readonly Route[] = [
     preview: (context, { params, body }) =>
       withRecord(context, params, undefined, async (source) => {
         const { partition = null } = await planCopy(context, source, body)
-        const place = ['-p', String(source.partition), '--from', String(source.offset), '-n', '1', '-o', 'json']
+        // With read_committed, the command would wait behind an open transaction, or take the record after an aborted one.
+        const place = ['-p', String(source.partition), '--from', String(source.offset), '--isolation-level', 'read_uncommitted']
         const command = [
-          commandLine(context, ['consume', ...withOperand(source.topic, place)]),
+          commandLine(context, ['consume', ...withOperand(source.topic, [...place, '-n', '1', '-o', 'json'])]),
           ...(body.keepTimestamp ? [] : [`sed 's/"timestamp":[^,]*,//'`]),
           commandLine(context, [
             'produce',

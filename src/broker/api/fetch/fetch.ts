@@ -11,7 +11,7 @@ import { type Access, accessOf } from '../../../network/server/authorization/acc
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { readCommitted } from '../../replicas/committed-read.ts'
 import { resemblesKafkajsFetch } from '../kafkajs-recognition.ts'
-import { readWithoutAborted } from './without-aborted.ts'
+import { readWithoutAborted } from '../../replicas/without-aborted.ts'
 import { readForConsumer } from '../../replicas/consumer-read.ts'
 import {
   admitFetch,

@@ -70,7 +70,7 @@ export const kafkajsMutants = [
     name: 'kafkajs gets the batches of aborted transactions',
     history: 'Odradek 0.8.0 and Kafka: kafkajs delivers a record of the second of two overlapping aborted transactions',
     rule: 'T-2',
-    edits: [{ file: 'broker/api/fetch/without-aborted.ts', find: "if (!('aborted' in read)) return read", replace: 'return read' }],
-    detectors: [{ test: 'broker/api/fetch/without-aborted.test.ts' }],
+    edits: [{ file: 'broker/replicas/without-aborted.ts', find: "if (!('aborted' in read)) return read", replace: 'return read' }],
+    detectors: [{ test: 'broker/replicas/without-aborted.test.ts' }],
   },
 ]

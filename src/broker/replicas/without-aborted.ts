@@ -1,11 +1,11 @@
 // kafkajs 2.2.4 misreads a fetch's list of aborted transactions (`consumer/filterAbortedMessages.js`). It takes at most one entry for each
 // record, and it takes any record whose key is four zero bytes for an abort marker. No order of the list avoids the second fault, so the
 // broker leaves the aborted batches out. Such a response is correct for any `read_committed` consumer.
-import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
-import { baseOffsetAt, type BatchHeader } from '../../../protocol/records/batch-header.ts'
-import { endTransactionBatch } from '../../../protocol/records/control-batches.ts'
-import { type CommittedRead, type Hosted, readCommitted } from '../../replicas/committed-read.ts'
-import { batchesOf, type ConsumerFetch } from '../../replicas/consumer-read.ts'
+import type { Read, ReadOutcome } from '../../log/outcomes.ts'
+import { baseOffsetAt, type BatchHeader } from '../../protocol/records/batch-header.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { type CommittedRead, type Hosted, readCommitted } from './committed-read.ts'
+import { batchesOf, type ConsumerFetch } from './consumer-read.ts'
 
 /** Like `readCommitted`, but the result has no aborted batch, and lists no transaction. */
 export function readWithoutAborted(source: Hosted, fetch: ConsumerFetch): ReadOutcome | Promise<ReadOutcome> {
@@ -17,7 +17,8 @@ export function readWithoutAborted(source: Hosted, fetch: ConsumerFetch): ReadOu
   return outcome instanceof Promise ? outcome.then(filtered) : filtered(outcome)
 }
 
-function withoutAbortedBatches(read: CommittedRead): Read {
+/** The read must hold `records`, not a range, and at least one batch. */
+export function withoutAbortedBatches(read: CommittedRead): Read {
   const byProducer = Map.groupBy(read.aborted ?? [], (it) => it.producerId)
   const isAborted = ({ isTransactional, isControl, producerId, baseOffset }: BatchHeader): boolean =>
     isTransactional &&

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConsumedLog } from '../../../log/both-tiers.ts'
-import type { Read } from '../../../log/outcomes.ts'
-import { buildBatch } from '../../../protocol/records/batch-builder.ts'
-import { batchHeaders } from '../../../protocol/records/batch-header.ts'
-import { ManualClock } from '../../../sim/manual-clock.ts'
+import type { ConsumedLog } from '../../log/both-tiers.ts'
+import type { Read } from '../../log/outcomes.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import { ManualClock } from '../../sim/manual-clock.ts'
 import { readWithoutAborted } from './without-aborted.ts'
 
 const fetch = { offset: 0, maxBytes: 1_000, untilOffset: 100, minOneMessage: true, apiVersion: 11, clock: new ManualClock() }
