@@ -13,13 +13,17 @@ const rateWindowMs = 30_000
 interface Props {
   readonly data: Reassignments
   readonly onChange: () => void
+  readonly onCancel: () => void
 }
 
-export function Moves({ data, onChange }: Props) {
+export function Moves({ data, onChange, onCancel }: Props) {
   const { moves, job } = data
-  if (moves.length + (job?.partitionsPending ?? 0) > 0) return <Ongoing data={data} onChange={onChange} />
+  if (moves.length + (job?.partitionsPending ?? 0) > 0) return <Ongoing data={data} onChange={onChange} onCancel={onCancel} />
   if (job === null) return null
-  if (job.state === 'running') return <Notice tone="info">The moves are over. Electing preferred leaders and removing the throttle.</Notice>
+  if (job.state === 'running')
+    return (
+      <Notice tone="info">Finishing the rebalance: checking the replicas, electing preferred leaders and removing the throttle.</Notice>
+    )
   if (job.state === 'cancelled') return <Notice tone="info">The last rebalance was cancelled. Completed moves stay.</Notice>
   if (job.state === 'failed') return <JobFailure error={job.error} />
   return (
@@ -49,10 +53,9 @@ function useRate(data: Reassignments, bytesLeft: number): number | null {
   }, [data, bytesLeft])
 }
 
-function Ongoing({ data, onChange }: Props) {
+function Ongoing({ data, onChange, onCancel }: Props) {
   const { moves } = data
   const job = data.job?.state === 'running' ? data.job : null
-  const [isCancelling, setCancelling] = useState(false)
   const [newRate, setNewRate] = useState(0)
   const bytesLeft = moves.reduce((sum, it) => sum + it.bytesTotal - it.bytesCopied, job?.bytesPending ?? 0)
   const partitionsLeft = moves.length + (job?.partitionsPending ?? 0)
@@ -60,7 +63,6 @@ function Ongoing({ data, onChange }: Props) {
   const total = Math.max(job?.bytes ?? 0, bytesMoving)
   const rate = useRate(data, bytesLeft)
   const throttle = job?.bytesPerSecond ?? 0
-  const cancel = (dryRun: boolean) => api<Cancelled>('DELETE', '/reassignments', { query: { dryRun: String(dryRun) } })
   const setThrottle = (dryRun: boolean) =>
     api<Throttled>('PUT', '/reassignments/throttle', { query: { dryRun: String(dryRun) }, body: { bytesPerSecond: newRate } })
   return (
@@ -88,7 +90,7 @@ function Ongoing({ data, onChange }: Props) {
           )}
           <div class="toolbar plan-form">
             <ThrottleField value={newRate} onValue={setNewRate} noneLabel="Change…" />
-            <Button variant="danger" changes={rights.moveLeadersOrReplicas} onClick={() => setCancelling(true)}>
+            <Button variant="danger" changes={rights.moveLeadersOrReplicas} onClick={onCancel}>
               Cancel the moves
             </Button>
           </div>
@@ -116,23 +118,6 @@ function Ongoing({ data, onChange }: Props) {
           ]}
         />
       </Card>
-      {isCancelling && (
-        <ConfirmDialog<Cancelled>
-          title="Cancel the moves"
-          confirmLabel="Revert the moves"
-          danger
-          preview={() => cancel(true)}
-          apply={() => cancel(false)}
-          impact={({ partitions }) => (
-            <p>
-              This reverts the ongoing move of {plural(partitions.length, 'partition')}, including moves that other tools started, and
-              removes the throttle. The data copied for them is deleted. Completed moves stay.
-            </p>
-          )}
-          onDone={onChange}
-          onClose={() => setCancelling(false)}
-        />
-      )}
       {newRate > 0 && (
         <ConfirmDialog<Throttled>
           title="Change the throttle"
@@ -155,8 +140,29 @@ function Ongoing({ data, onChange }: Props) {
   )
 }
 
+export function CancelMoves({ onDone, onClose }: { readonly onDone: () => void; readonly onClose: () => void }) {
+  const cancel = (dryRun: boolean) => api<Cancelled>('DELETE', '/reassignments', { query: { dryRun: String(dryRun) } })
+  return (
+    <ConfirmDialog<Cancelled>
+      title="Cancel the moves"
+      confirmLabel="Revert the moves"
+      danger
+      preview={() => cancel(true)}
+      apply={() => cancel(false)}
+      impact={({ partitions }) => (
+        <p>
+          This reverts the ongoing move of {plural(partitions.length, 'partition')}, including moves that other tools started, and removes
+          the throttle. The data copied for them is deleted. Completed moves stay.
+        </p>
+      )}
+      onDone={onDone}
+      onClose={onClose}
+    />
+  )
+}
+
 export function LeftoverThrottle() {
-  const { data, reload } = useData<Leftover>('/reassignments/leftover-throttle', { everyMs: 15_000 })
+  const { data, reload } = useData<Leftover>('/reassignments/leftover-throttle', { refreshOn: ['metadata'], everyMs: 15_000 })
   const [isConfirming, setConfirming] = useState(false)
   if (data === undefined || data.partitions.length + data.brokers.length === 0) return null
   const send = (dryRun: boolean) =>

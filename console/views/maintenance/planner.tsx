@@ -105,7 +105,13 @@ function PlanResult({ scope, onApplied }: Pick<Props, 'onApplied'> & { readonly 
           </Card>
         ) : (
           <>
-            <Summary plan={plan} onApplied={onApplied} />
+            <Summary
+              plan={plan}
+              drain={
+                drain === undefined || scope.topics !== '' ? undefined : { broker: Number(drain), disableRackAware: scope.ignoreRacks }
+              }
+              onApplied={onApplied}
+            />
             <Loads brokers={plan.brokers} />
             <PlannedMoves moves={plan.moves} />
           </>
@@ -115,13 +121,18 @@ function PlanResult({ scope, onApplied }: Pick<Props, 'onApplied'> & { readonly 
   )
 }
 
-function Summary({ plan: latest, onApplied }: Pick<Props, 'onApplied'> & { readonly plan: RebalancePlan }) {
+interface SummaryProps extends Pick<Props, 'onApplied'> {
+  readonly plan: RebalancePlan
+  readonly drain: { readonly broker: number; readonly disableRackAware: boolean } | undefined
+}
+
+function Summary({ plan: latest, drain, onApplied }: SummaryProps) {
   const [rate, setRate] = useState(throttleDefault)
   // A reconnection reloads the plan, which must not change the one that is being confirmed.
   const [confirming, setConfirming] = useState<RebalancePlan | null>(null)
   const plan = confirming ?? latest
   const moves = plan.moves.map(({ topic, partition, from, to }) => ({ topic, partition, from, to }))
-  const body = { clusterId: plan.clusterId, moves, ...(rate === 0 ? {} : { bytesPerSecond: rate }) }
+  const body = { clusterId: plan.clusterId, moves, drain, ...(rate === 0 ? {} : { bytesPerSecond: rate }) }
   const send = (dryRun: boolean) => api<Applied>('POST', '/reassignments', { query: { dryRun: String(dryRun) }, body })
   const download = <Button onClick={() => saveFile('plan.json', [plan.file])}>Download plan.json</Button>
   return (
@@ -153,9 +164,15 @@ function Summary({ plan: latest, onApplied }: Pick<Props, 'onApplied'> & { reado
                 {rate > 0 && ` Each broker copies at most ${throttleText(rate)}, which must exceed the partitions' write traffic.`} The
                 moves continue if you close this page.
               </p>
+              {drain && (
+                <p>
+                  Replicas that broker {drain.broker} gets meanwhile move too, until it is empty. If it keeps getting more, it goes into
+                  maintenance.
+                </p>
+              )}
               {rate === 0 && bytesToCopy > 0 && <Notice tone="warn">Without a throttle, the copying can slow down clients.</Notice>}
               <KeptRates brokers={keptRates} />
-              <div>{download}</div>
+              {drain === undefined && <div>{download}</div>}
             </div>
           )}
           onDone={() => {

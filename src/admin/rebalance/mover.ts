@@ -6,6 +6,7 @@
 //  2. A pending move starts only if its partition has the planned replicas and a leader, and its targets are running.
 //  3. No move starts after one was seen cancelled.
 //  4. Any request may fail: `follow` can be called again, and continues.
+//  5. A drain adds moves until its brokers are empty. Unless it is cancelled, it never ends normally with a replica left.
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
 import { added, type Move } from '../../controller/state/balancer/planner.ts'
@@ -15,6 +16,7 @@ import { AdminError, hasCode, isBrokerUnavailable } from '../../network/client/a
 import { describeCluster } from '../cluster.ts'
 import { type ClusterState, isUp } from '../health/cluster-state.ts'
 import { describeTopics, nameOf } from '../topics.ts'
+import { type Drain, nextDrainMoves } from './drain-replicas.ts'
 import { isSameSet, targetOf } from './plan-file.ts'
 import { electPreferredLeaders, listReassignments, reassign, type Reassignment } from './reassignments.ts'
 import { measureMoves, metadataDelayMs, watchReassignments } from './rebalance.ts'
@@ -43,6 +45,8 @@ export interface MoverOptions {
   /** Starts all moves as soon as the throttle's lists can hold them, because no process will start later waves. */
   readonly detach?: boolean | undefined
   readonly limits?: WaveLimits
+  /** After the plan, `follow` also moves the replicas that these brokers have got meanwhile. */
+  readonly drain?: Drain | undefined
 }
 
 /** By partition name. */
@@ -53,7 +57,7 @@ const pollBackoff: Backoff = { firstMs: 50, maxMs: 1000 }
 const pendingPollMsMax: Millis = 250
 
 export class Mover {
-  readonly moves: readonly Move[]
+  moves: readonly Move[]
   /** The reason by partition name. */
   readonly skipped = new Map<string, string>()
   pending: readonly Move[]
@@ -66,6 +70,7 @@ export class Mover {
   private bytesPerSecond: number | undefined
   private entries: readonly ThrottleEntry[] = []
   private leadersElected = 0
+  private drainRounds = 0
   private readonly bytesByName: Map<string, number>
 
   constructor(options: MoverOptions) {
@@ -74,6 +79,11 @@ export class Mover {
     this.active = options.ongoing ?? []
     this.moves = [...this.active, ...this.pending]
     this.bytesByName = new Map(this.moves.map((it) => [nameOf(it), it.bytes]))
+  }
+
+  /** Whether this object may start further moves, which would be lost with it. */
+  get hasFurtherMoves(): boolean {
+    return this.pending.length > 0 || this.options.drain !== undefined
   }
 
   /** Starts the first wave. If the controller refuses a move, the rest of the wave continues. */
@@ -122,6 +132,21 @@ export class Mover {
 
   /** Starts the later waves, waits until the moves are over, removes their throttles and elects their preferred leaders. */
   async follow(client: AdminClient, onProgress: (progress: Progress) => void): Promise<Finished> {
+    const { drain } = this.options
+    for (;;) {
+      const finished = await this.finishMoves(client, onProgress)
+      if (drain === undefined || finished.notMoved.length > 0) return finished
+      const moves = await nextDrainMoves(client, drain, this.drainRounds, () => onProgress(finished))
+      if (moves.length === 0) return finished
+      const names = new Set(moves.map(nameOf))
+      this.drainRounds += 1
+      this.moves = [...this.moves.filter((it) => !names.has(nameOf(it))), ...moves]
+      this.pending = moves
+      for (const it of moves) this.bytesByName.set(nameOf(it), it.bytes)
+    }
+  }
+
+  private async finishMoves(client: AdminClient, onProgress: (progress: Progress) => void): Promise<Finished> {
     await this.pollUntil(client, onProgress, () => this.pending.length + this.active.length === 0)
     // The process that started the moves may have more waves, and reads a changed rate from the throttle.
     if (this.options.fresh.length === 0 && this.moves.length > 0)

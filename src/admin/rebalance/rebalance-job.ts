@@ -58,7 +58,7 @@ export class RebalanceJob {
       if (this.login !== login) return
       const last = this.status ?? size
       this.stop()
-      this.status = { ...last, state, error }
+      this.status = { ...last, partitions: Math.max(last.partitions, mover.moves.length), state, error }
       if (error === null) return
       const remedy =
         'The started moves continue. When they are over, run "odradek rebalance status" to remove their throttle, and plan again.'

@@ -10,7 +10,7 @@ import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
 import { type NodeRelease, readDedicatedControllers, readRelease, unknownRelease } from '../../admin/releases.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { CommandError, type Context, usageError } from './context.ts'
+import { type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { type MoveFlags, noteReleased, printFinished, runMoves } from './rebalance-actions.ts'
 import { deadlineOf, waitFor, type WaitFlags } from './wait.ts'
@@ -138,11 +138,9 @@ async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): P
     await startMaintenance(client, await readHealthState(client), id)
     context.note(maintenanceNote(context, id))
   }
-  const finished = await runMoves(context, state, plan, ongoing, flags)
+  const finished = await runMoves(context, state, plan, ongoing, { ...flags, drain: scope })
   if (finished === null) return
   printFinished(context, finished)
-  const left = (await readClusterState(client)).partitions.filter((it) => it.replicas.includes(id)).length
-  if (left > 0) throw new CommandError(`Broker ${id} got ${counted(left, 'new replica')} in the meantime. Run this command again.`)
   context.note(`Broker ${id} has no replicas. Stop it, and then run "${context.commandLine('node remove', id)}".`)
 }
 

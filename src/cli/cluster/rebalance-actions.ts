@@ -16,6 +16,7 @@ import {
   planFor,
   type RebalanceScope,
 } from '../../admin/rebalance/rebalance.ts'
+import type { Drain } from '../../admin/rebalance/drain-replicas.ts'
 import { type Finished, Mover, type Progress } from '../../admin/rebalance/mover.ts'
 import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
 import type { NodeId } from '../../base/units.ts'
@@ -63,7 +64,8 @@ export async function apply(context: Context, file: string | undefined, flags: A
   const ongoing = ongoingMoves(state).filter((it) => saved === null || names.has(nameOf(it)))
   const resumes = saved === null && ongoing.length > 0 && !hasScope
   const fresh = saved === null ? (resumes ? null : planFor(state, scopeOf(flags))) : remainingPlan(saved, state)
-  const finished = await (fresh === null ? resume(context, state, flags) : runMoves(context, state, fresh, ongoing, flags))
+  const drain = flags.exclude && { ...scopeOf(flags), exclude: flags.exclude }
+  const finished = await (fresh === null ? resume(context, state, flags) : runMoves(context, state, fresh, ongoing, { ...flags, drain }))
   if (finished === null) return
   const inScope = state.partitions.filter((it) => (saved === null ? (flags.topic?.includes(it.topic) ?? true) : names.has(nameOf(it))))
   const notPreferred = inScope.filter((it) => it.leader !== it.replicas[0])
@@ -99,7 +101,7 @@ export async function runMoves(
   state: ClusterState,
   fresh: Plan | null,
   ongoing: readonly Move[],
-  flags: MoveFlags,
+  flags: MoveFlags & { readonly drain?: Drain | undefined },
 ): Promise<Finished | null> {
   let [current, moves] = [state, fresh?.moves ?? []]
   if (ongoing.length > 0) context.note(`Continuing with ${counted(ongoing.length, 'ongoing move')}.`)
@@ -111,7 +113,20 @@ export async function runMoves(
     current = await readClusterState(context.client)
     moves = remainingPlan({ clusterId: state.clusterId, moves }, current).moves
   }
-  return runMover(context, current, new Mover({ fresh: moves, ongoing, bytesPerSecond: flags.throttle, detach: flags.detach }), flags)
+  const { throttle: bytesPerSecond, detach, drain } = flags
+  const finished = await runMover(context, current, new Mover({ fresh: moves, ongoing, bytesPerSecond, detach, drain }), flags)
+  if (finished === null && drain !== undefined)
+    context.note('Topics that are created meanwhile keep their replicas. To finish the drain, run this command without --detach.')
+  if (finished !== null && drain !== undefined) await noteMaintenance(context, drain.exclude)
+  return finished
+}
+
+/** A drain starts the maintenance of a broker that keeps getting new replicas. */
+async function noteMaintenance(context: Context, ids: readonly NodeId[]): Promise<void> {
+  const { brokers } = await readClusterState(context.client)
+  for (const { id, inMaintenance } of brokers)
+    if (ids.includes(id) && inMaintenance === true)
+      context.note(`New topics avoid broker ${id} until "${context.commandLine('node undrain', id)}" ends its maintenance.`)
 }
 
 async function runMover(context: Context, state: ClusterState, mover: Mover, { detach = false }: MoveFlags): Promise<Finished | null> {

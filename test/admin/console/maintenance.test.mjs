@@ -1,6 +1,7 @@
 // @tier integration
 // @seconds 30
 // The Maintenance view. The tests are the steps of one scenario, and share a cluster.
+import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 import { until } from '../../rig/cluster.mjs'
@@ -55,21 +56,42 @@ test('a plan is applied, watched and cancelled', options, async (t) => {
   await confirm(page, 'odradek rebalance apply plan.json --throttle 100000', 'Start the moves')
   await page.getByRole('table', { name: 'Ongoing moves' }).getByRole('progressbar').first().waitFor()
   await assertNoSidewaysScroll(page)
+  // The banner could appear between the end of the moves and the removal of their throttle.
+  const banner = page.getByText('left its throttle behind')
+  let hasSeenBanner = false
+  banner.waitFor().then(
+    () => (hasSeenBanner = true),
+    () => {},
+  )
   await press(page, 'Cancel the moves')
   await confirm(page, 'odradek rebalance cancel', 'Revert the moves')
   await page.getByText('The last rebalance was cancelled').waitFor()
+  await page.getByRole('button', { name: 'Plan', exact: true }).waitFor()
+  assert.deepEqual([hasSeenBanner, await banner.count()], [false, 0])
 })
 
-test('the replicas of a broker are drained, and the node finishes after the page has closed', options, async (t) => {
-  const page = await open(t)
-  await press(brokerRow(page, 2), 'Drain replicas')
-  await press(page, 'Apply plan')
-  await confirm(page, '--throttle 10MB', 'Start the moves')
-  await page.close()
-  const isMoved = (it) => !it.replicas.includes(2) && it.leader === it.replicas[0]
-  await until('broker 2 is empty', async () => (await cluster.partitions('orders')).every(isMoved))
-  await until('the throttle is gone', async () => !(await cli.ok('topic describe orders')).includes('throttled'))
-})
+test(
+  'the replicas of a broker are drained, also those of a new topic, and the node finishes after the page has closed',
+  options,
+  async (t) => {
+    const page = await open(t)
+    await press(brokerRow(page, 2), 'Drain replicas')
+    await press(page, 'Apply plan')
+    await page.getByText('until it is empty').waitFor()
+    const configs = [{ name: 'min.insync.replicas', value: '1' }]
+    const assignments = [{ partitionIndex: 0, brokerIds: [2, 1] }]
+    await cluster.ask('createTopics', 7, {
+      topics: [{ name: 'late', numPartitions: -1, replicationFactor: -1, assignments, configs }],
+      timeoutMs: 10_000,
+    })
+    await confirm(page, 'odradek node drain 2 --replicas --throttle 10MB', 'Start the moves')
+    await page.close()
+    const isMoved = (it) => !it.replicas.includes(2) && it.leader === it.replicas[0]
+    await until('broker 2 is empty', async () => (await cluster.partitions('orders')).every(isMoved))
+    await until('the new topic has moved', async () => (await cluster.partitions('late')).every(isMoved))
+    await until('the throttle is gone', async () => !(await cli.ok('topic describe orders')).includes('throttled'))
+  },
+)
 
 test('a broker stops being safe to stop when another is down', options, async (t) => {
   const page = await open(t)

@@ -9,7 +9,7 @@ import type { Move, Plan } from '../../../controller/state/balancer/planner.ts'
 import { listReassignments } from '../../rebalance/reassignments.ts'
 import { Mover } from '../../rebalance/mover.ts'
 import { RebalanceJob } from '../../rebalance/rebalance-job.ts'
-import { cancelMoves, measureMoves, ongoingMoves } from '../../rebalance/rebalance.ts'
+import { cancelMoves, measureMoves, ongoingMoves, requireBroker } from '../../rebalance/rebalance.ts'
 import { type Copy, throttleFor } from '../../rebalance/throttle-changes.ts'
 import { findLeftoverThrottle, readThrottles, releaseThrottles } from '../../rebalance/throttles.ts'
 import type { NodeId } from '../../../base/units.ts'
@@ -60,6 +60,10 @@ const planToApply = v.strictObject({
     v.check((all) => new Set(all.map(nameOf)).size === all.length, 'Each partition must be listed once'),
   ),
   bytesPerSecond: v.optional(rate),
+  drain: v.pipe(
+    v.optional(v.strictObject({ broker: integerField(...ranges.nodeId), disableRackAware: v.optional(v.boolean(), false) })),
+    v.description('After the plan, also moves the replicas that this broker has got meanwhile, until it is empty.'),
+  ),
 })
 const throttled = v.object({ command: v.string(), partitions: v.number(), keptRates })
 const applied = v.object({ ...throttled.entries, replicasToCopy: v.number(), bytesToCopy: v.number(), warning: workWarning })
@@ -108,10 +112,10 @@ async function exclusively<T>({ node }: RequestContext, run: () => Promise<T>): 
   }
 }
 
-function applyCommand(context: RequestContext, file: readonly string[], bytesPerSecond: number | undefined): string {
-  if (bytesPerSecond === undefined) return commandLine(context, ['rebalance', 'apply', ...file])
+function throttledCommand(context: RequestContext, words: readonly string[], bytesPerSecond: number | undefined): string {
+  if (bytesPerSecond === undefined) return commandLine(context, words)
   const text = bytesPerSecond % 1e6 === 0 ? `${bytesPerSecond / 1e6}MB` : String(bytesPerSecond)
-  return commandLine(context, ['rebalance', 'apply', ...file, '--throttle', text])
+  return commandLine(context, [...words, '--throttle', text])
 }
 
 async function previewKeptRates({ admin }: RequestContext, state: ClusterState, moves: readonly Copy[], bytesPerSecond?: number) {
@@ -121,6 +125,7 @@ async function previewKeptRates({ admin }: RequestContext, state: ClusterState, 
 
 async function checkPlan(context: RequestContext, saved: Shape<typeof planToApply>): Promise<{ state: ClusterState; remaining: Plan }> {
   const state = await readClusterState(context.admin)
+  if (saved.drain !== undefined) requireBroker(state, saved.drain.broker)
   const moving = ongoingMoves(state).length + (jobOf(context.node).mover?.pending.length ?? 0)
   if (moving > 0)
     throw new ApiError(409, 'REASSIGNMENT_IN_PROGRESS', `Reassignments are in progress (${moving} left). Wait for them, or cancel them.`)
@@ -131,9 +136,18 @@ async function checkPlan(context: RequestContext, saved: Shape<typeof planToAppl
   }
 }
 
-function appliedOf(context: RequestContext, remaining: Plan, bytesPerSecond: number | undefined, kept: readonly NodeId[]): Applied {
+function appliedOf(
+  context: RequestContext,
+  remaining: Plan,
+  { bytesPerSecond, drain }: Shape<typeof planToApply>,
+  kept: readonly NodeId[],
+): Applied {
   const { moves, replicasToCopy, bytesToCopy } = remaining
-  const command = applyCommand(context, ['plan.json'], bytesPerSecond)
+  const words =
+    drain === undefined
+      ? ['rebalance', 'apply', 'plan.json']
+      : ['node', 'drain', String(drain.broker), '--replicas', ...(drain.disableRackAware ? ['--disable-rack-aware'] : [])]
+  const command = throttledCommand(context, words, bytesPerSecond)
   return { command, partitions: moves.length, replicasToCopy, bytesToCopy, keptRates: kept }
 }
 
@@ -145,11 +159,12 @@ async function applyPlan(context: RequestContext, body: Shape<typeof planToApply
   const { bytesPerSecond } = body
   const { state, remaining } = await checkPlan(context, body)
   const { moves, bytesToCopy } = remaining
-  if (moves.length === 0) return appliedOf(context, remaining, bytesPerSecond, [])
+  const drain = body.drain && { exclude: [body.drain.broker], ignoreRacks: body.drain.disableRackAware }
+  if (moves.length === 0 && drain === undefined) return appliedOf(context, remaining, body, [])
   await jobOf(context.node).waitForEnd(context.admin)
   const size = { partitions: moves.length, bytes: bytesToCopy, bytesPerSecond: bytesPerSecond ?? null }
   const work = await startRebalanceWork(context)
-  const mover = new Mover({ fresh: moves, bytesPerSecond })
+  const mover = new Mover({ fresh: moves, bytesPerSecond, drain })
   try {
     await mover.start(work.admin, state)
   } catch (error) {
@@ -160,7 +175,7 @@ async function applyPlan(context: RequestContext, body: Shape<typeof planToApply
     throw error
   }
   jobOf(context.node).start(work, mover, size)
-  return { ...appliedOf(context, remaining, bytesPerSecond, mover.keptRates), warning: work.warning }
+  return { ...appliedOf(context, remaining, body, mover.keptRates), warning: work.warning }
 }
 
 function startRebalanceWork({ caller, node }: RequestContext): Promise<Work> {
@@ -189,8 +204,8 @@ async function readOngoing({ admin, node }: RequestContext): Promise<{ state: Cl
 async function changeThrottle(context: RequestContext, bytesPerSecond: number): Promise<Throttled> {
   const { state, ongoing } = await readOngoing(context)
   const job = jobOf(context.node)
-  // A job with pending moves must go on. Any other job is replaced by one that follows all ongoing moves.
-  const kept = job.mover !== null && job.mover.pending.length > 0 ? job.mover : null
+  // A job with further moves must go on. Any other job is replaced by one that follows all ongoing moves.
+  const kept = job.mover?.hasFurtherMoves === true ? job.mover : null
   const mover = kept ?? new Mover({ fresh: [], ongoing })
   const work = await startRebalanceWork(context)
   await mover.setRate(work.admin, state, bytesPerSecond, ongoing).catch((error: unknown) => {
@@ -204,7 +219,11 @@ async function changeThrottle(context: RequestContext, bytesPerSecond: number): 
     work.end()
     job.onRateChanged(bytesPerSecond)
   }
-  return { command: applyCommand(context, [], bytesPerSecond), partitions: ongoing.length, keptRates: mover.keptRates }
+  return {
+    command: throttledCommand(context, ['rebalance', 'apply'], bytesPerSecond),
+    partitions: ongoing.length,
+    keptRates: mover.keptRates,
+  }
 }
 
 export const reassignmentRoutes: readonly Route[] = [
@@ -253,13 +272,14 @@ export const reassignmentRoutes: readonly Route[] = [
     summary: 'Start the moves of a plan, unless it is stale; the node removes the throttle when they are over',
     body: planToApply,
     bodyBytesMax: planBytesMax,
-    audit: ({ body }) => `moves=${body.moves.length} bytesPerSecond=${body.bytesPerSecond ?? 'unlimited'}`,
+    audit: ({ body }) =>
+      `moves=${body.moves.length} bytesPerSecond=${body.bytesPerSecond ?? 'unlimited'}${body.drain ? ` drain=${body.drain.broker}` : ''}`,
     impact: applied,
     response: applied,
     async preview(context, { body }) {
       const { state, remaining } = await checkPlan(context, body)
       const kept = await previewKeptRates(context, state, remaining.moves, body.bytesPerSecond)
-      return { ...appliedOf(context, remaining, body.bytesPerSecond, kept), warning: context.caller.workWarning() }
+      return { ...appliedOf(context, remaining, body, kept), warning: context.caller.workWarning() }
     },
     apply: (context, { body }) => exclusively(context, () => applyPlan(context, body)),
   }),
@@ -288,7 +308,7 @@ export const reassignmentRoutes: readonly Route[] = [
     async preview(context, { body: { bytesPerSecond } }) {
       const { state, ongoing } = await readOngoing(context)
       const kept = await previewKeptRates(context, state, ongoing, bytesPerSecond)
-      return { command: applyCommand(context, [], bytesPerSecond), partitions: ongoing.length, keptRates: kept }
+      return { command: throttledCommand(context, ['rebalance', 'apply'], bytesPerSecond), partitions: ongoing.length, keptRates: kept }
     },
     apply: (context, { body }) => exclusively(context, () => changeThrottle(context, body.bytesPerSecond)),
   }),

@@ -19,7 +19,8 @@ import { restoreStateField, restoreTopicField, type TopicRestore } from '../../.
 import { withReplicationFactor } from './replication-factor.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
-import { placeReplicas, usableBrokers } from './placement.ts'
+import { brokersInMaintenance } from '../../../metadata/maintenance.ts'
+import { placeReplicas, preferredBrokers, usableBrokers } from './placement.ts'
 import { assignFolder, maybeKeepFolderKey, releaseFolder, restoredFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
 import { enablesTiering } from '../../../config/effective-topic-config.ts'
@@ -289,7 +290,8 @@ function placed(state: ControllerState, topic: Topic): readonly NewPartition[] |
 export function placePartitions(state: ControllerState, partitions: number, replicationFactor: number): readonly NewPartition[] | Outcome {
   const failed = (why: string): Outcome =>
     refused('INVALID_REPLICATION_FACTOR', `Unable to replicate the partition ${replicationFactor} time(s): ${why}`)
-  const placement = placeReplicas(usableBrokers(state.image.brokers.all()), partitions, replicationFactor, state.entropy)
+  const brokers = preferredBrokers(usableBrokers(state.image.brokers.all()), brokersInMaintenance(state.image), replicationFactor)
+  const placement = placeReplicas(brokers, partitions, replicationFactor, state.entropy)
   if ('problem' in placement) return failed(placement.problem)
   const created = placement.replicas.map((replicas) => ({
     replicas,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
-import { placeReplicas, type UsableBroker } from './placement.ts'
+import { placeReplicas, preferredBrokers, type UsableBroker } from './placement.ts'
 
 const broker = (id: number, rack: string | null = null, fenced = false): UsableBroker => ({ id, host: id, rack, fenced })
 
@@ -106,4 +106,13 @@ test("impossible placements are rejected with Kafka's messages", () => {
   assert.deepEqual(problem([broker(1, null, true)], 1), {
     problem: 'All brokers are currently fenced, or have all their log directories cordoned.',
   })
+})
+
+test('a broker in maintenance gets replicas only if the others would give fewer running replicas or racks', () => {
+  const ids = (brokers: readonly UsableBroker[], factor: number) => preferredBrokers(brokers, [3], factor).map((it) => it.id)
+  assert.deepEqual(ids([broker(1), broker(2), broker(3)], 2), [1, 2])
+  assert.deepEqual(ids([broker(1), broker(2), broker(3)], 3), [1, 2, 3])
+  assert.deepEqual(ids([broker(1), broker(2, null, true), broker(3)], 2), [1, 2, 3])
+  assert.deepEqual(ids([broker(1, 'a'), broker(2, 'a'), broker(3, 'b')], 2), [1, 2, 3])
+  assert.deepEqual(ids([broker(1, 'a'), broker(2, 'b'), broker(3, 'c')], 2), [1, 2])
 })

@@ -20,6 +20,20 @@ export function usableBrokers(brokers: Iterable<BrokerImage>): UsableBroker[] {
     .sort((a, b) => a.id - b.id)
 }
 
+/** Omits the brokers in maintenance, unless that costs a partition a running replica or a rack. */
+export function preferredBrokers(
+  brokers: readonly UsableBroker[],
+  inMaintenance: readonly NodeId[],
+  replicationFactor: number,
+): readonly UsableBroker[] {
+  if (inMaintenance.length === 0) return brokers
+  const others = brokers.filter((it) => !inMaintenance.includes(it.id))
+  const running = others.filter((it) => !it.fenced)
+  const spread = (some: readonly UsableBroker[], key: 'host' | 'rack'): number =>
+    Math.min(replicationFactor, new Set(some.map((it) => it[key])).size)
+  return spread(running, 'host') === replicationFactor && spread(running, 'rack') === spread(brokers, 'rack') ? others : brokers
+}
+
 export type Placement = { readonly replicas: readonly (readonly NodeId[])[] } | { readonly problem: string }
 
 /**

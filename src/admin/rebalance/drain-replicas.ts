@@ -1,0 +1,68 @@
+// Finds the replicas that a drain has yet to move. The controller may place new partitions on a broker while its replicas move away.
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { Move } from '../../controller/state/balancer/planner.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { isInMaintenance, isReassigning, type PartitionState } from '../health/cluster-state.ts'
+import { partitionList } from '../health/evaluate.ts'
+import { readClusterState, readHealthState } from '../health/read-state.ts'
+import { startMaintenance } from '../maintenance.ts'
+import { nameOf } from '../topics.ts'
+import { planFor, type RebalanceScope } from './rebalance.ts'
+
+export interface Drain extends RebalanceScope {
+  readonly exclude: readonly NodeId[]
+}
+
+/** Further plans after the first. Each covers only the partitions that were created during the previous one. */
+export const drainRoundsMax = 20
+/** A broker that still gets replicas after this many further plans goes into maintenance, which keeps new partitions off it. */
+const roundsWithoutMaintenance = 1
+const reassignmentPollMs: Millis = 500
+
+/**
+ * Empty only if the brokers have no replicas. Waits while another command moves one of their partitions, and rejects if a replica cannot
+ * move. `rounds` counts the earlier calls that returned moves.
+ */
+export async function nextDrainMoves(client: AdminClient, drain: Drain, rounds: number, onWait: () => void): Promise<readonly Move[]> {
+  const isLeft = ({ topic, replicas }: PartitionState): boolean =>
+    (drain.topics?.includes(topic) ?? true) && replicas.some((id) => drain.exclude.includes(id))
+  let state = await readClusterState(client)
+  while (state.partitions.some((it) => isLeft(it) && isReassigning(it) && it.leader >= 0)) {
+    onWait()
+    await client.sleep(reassignmentPollMs)
+    state = await readClusterState(client)
+  }
+  const left = state.partitions.filter(isLeft)
+  if (left.length === 0) return []
+  const problem = `Broker ${drain.exclude.join(', ')} still has replicas of ${partitionList(left.map(nameOf))}.`
+  if (rounds >= drainRoundsMax)
+    throw new AdminError(
+      'INVALID_REPLICA_ASSIGNMENT',
+      `${problem} It gets new ones as fast as they move. Stop creating topics, and drain it again.`,
+    )
+  // The other partitions count as load, also while they move.
+  const partitions = state.partitions.map((it) => ({ ...it, adding: [], removing: [] }))
+  const topics = drain.topics && [...new Set(left.map((it) => it.topic))]
+  let moves: readonly Move[]
+  try {
+    moves = planFor({ ...state, partitions }, { ...drain, ...(topics && { topics }), onlyExcluded: true }).moves
+  } catch (error) {
+    throw error instanceof AdminError ? new AdminError(error.code, `${problem} ${error.message}`) : error
+  }
+  const names = new Set(left.map(nameOf))
+  const own = moves.filter((it) => names.has(nameOf(it)))
+  if (own.length === 0) throw new AdminError('LEADER_NOT_AVAILABLE', `${problem} They cannot move without a leader.`)
+  if (rounds >= roundsWithoutMaintenance && drain.topics === undefined) await maybeStartMaintenance(client, drain.exclude)
+  return own
+}
+
+/** Without the right, or with Kafka's controller, further rounds may still empty the brokers. */
+async function maybeStartMaintenance(client: AdminClient, ids: readonly NodeId[]): Promise<void> {
+  try {
+    const state = await readHealthState(client)
+    for (const id of ids) if (!isInMaintenance(state, id)) await startMaintenance(client, state, id)
+  } catch (error) {
+    if (!hasCode(error, 'UNSUPPORTED_VERSION', 'CLUSTER_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED')) throw error
+  }
+}
