@@ -50,6 +50,11 @@ export function parseDocuments(source: string | Buffer, problems: Problems, opti
   const foreign = foreignSyntaxOffset(text, documents)
   if (foreign !== null) problems.fail([], 'Remove this Markdown fence or JavaScript comment. A comment starts with #.', lineAt(foreign))
   const errors = documents.flatMap((it) => it.errors)
+  const space = foreignSpaceOffset(text, documents)
+  if (space !== null) {
+    const code = text.charCodeAt(space).toString(16).toUpperCase().padStart(4, '0')
+    problems.fail([], `Replace the ${code === '00A0' ? 'no-break' : 'Unicode'} space (U+${code}) with an ordinary space.`, lineAt(space))
+  }
   for (const { code, pos } of errors) problems.add([], `Invalid YAML or JSON. ${syntaxAdvice[code] ?? generalAdvice}`, lineAt(pos[0]))
   if (errors.length > 0) return []
   const filled = documents.filter((it) => !isBlank(it.contents))
@@ -63,15 +68,29 @@ export function parseDocuments(source: string | Buffer, problems: Problems, opti
 /** YAML reads a Markdown fence or a JavaScript comment as text, and would report another line or cause. A description may hold them. */
 function foreignSyntaxOffset(text: string, documents: readonly Document[]): number | null {
   const offsets = Array.from(text.matchAll(/^[ \t]*(?:```|\/\/|\/\*)/gm), (it) => it.index)
+  return firstOutside(/^BLOCK/, offsets, text, documents)
+}
+
+/** Text from a web page may have other spaces where YAML needs ordinary ones: in the indentation, after a dash, or at a key's colon. */
+function foreignSpaceOffset(text: string, documents: readonly Document[]): number | null {
+  const matches = text.matchAll(/^[ -]*(?:[\w."'][\w."'-]*:?)?[\u00a0\u2000-\u200a\u202f\u3000]/gm)
+  const offsets = Array.from(matches)
+    .filter((it) => /^[ -]*.$|:.$/.test(it[0]) || text[it.index + it[0].length] === ':')
+    .map((it) => it.index + it[0].length - 1)
+  return firstOutside(/^(?:BLOCK|QUOTE)/, offsets, text, documents)
+}
+
+/** The first of `offsets` that is not in a scalar of these types. */
+function firstOutside(types: RegExp, offsets: readonly number[], text: string, documents: readonly Document[]): number | null {
   if (offsets.length === 0) return null
-  const isInBlock = new Uint8Array(text.length)
+  const isInside = new Uint8Array(text.length)
   for (const document of documents)
     visit(document, {
       Scalar: (_, { type, range }) => {
-        if (type?.startsWith('BLOCK') && range) isInBlock.fill(1, range[0], range[1])
+        if (types.test(type ?? '') && range) isInside.fill(1, range[0], range[1])
       },
     })
-  return offsets.find((it) => isInBlock[it] === 0) ?? null
+  return offsets.find((it) => isInside[it] === 0) ?? null
 }
 
 function contentOf(document: Document, problems: Problems, lineOf: LineOf, budget: ParseOptions['budget']): unknown {
