@@ -11,6 +11,7 @@ import { loadSession, logOut, session, sessionError } from '../lib/session.ts'
 import { useStore } from '../lib/store.ts'
 import { collectThroughput } from '../lib/throughput.ts'
 import { Badge, Button, Card, Empty, ErrorState, Loading, Notice, Page, Tabs, ToneIcon } from '../ui/index.ts'
+import { LateOutcomes } from '../ui/late-outcomes.tsx'
 import { routes } from '../views.tsx'
 import { MovedNotice } from '../views/dev-controls.tsx'
 import { Account } from './account.tsx'
@@ -107,6 +108,7 @@ function Console({ view }: { view: SessionView }) {
         )}
         {view.readOnly && <Notice tone="neutral" title="This console is read-only." />}
         <MovedNotice />
+        <LateOutcomes />
         <ClusterContext.Provider value={cluster}>
           <CurrentView />
         </ClusterContext.Provider>

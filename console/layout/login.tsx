@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { LoginMethod, SessionView } from '../../src/admin/http/access/session-view.ts'
 import { toApiError } from '../lib/api.ts'
+import { movedFrom } from '../lib/dev-cluster.ts'
 import { visible } from '../lib/format.ts'
 import { logIn, signOnProblem, startSignOn } from '../lib/session.ts'
 import { useStore } from '../lib/store.ts'
@@ -11,6 +12,7 @@ const LABELS: Readonly<Record<LoginMethod, string>> = { password: 'SASL user', t
 
 export function Login({ view: { methods, signOn, reason } }: { view: SessionView }) {
   const problem = useStore(signOnProblem) ?? signOn?.problem
+  const failedNode = useStore(movedFrom)
   const [method, setMethod] = useState(methods[0] ?? 'password')
   const [username, setUsername] = useState('')
   const [password, setPassword] = useState('')
@@ -30,6 +32,11 @@ export function Login({ view: { methods, signOn, reason } }: { view: SessionView
     <div class="login">
       <Page title="Log in" subtitle={`${signOn ? '' : 'Use your Kafka credentials. '}Your ACLs decide what you can see and change.`}>
         <LogoutNotices />
+        {failedNode !== undefined && (
+          <Notice title={`Node ${failedNode} is not available, so this page has moved to ${location.host}.`}>
+            A login belongs to one address, so log in again with the same user and password.
+          </Notice>
+        )}
         {reason && <Notice>{visible(reason)}</Notice>}
         {problem && <Notice tone="bad">{visible(problem)}</Notice>}
         {signOn && (

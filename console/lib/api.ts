@@ -1,4 +1,4 @@
-import { retryHeader, tryOtherBroker } from '../../src/admin/http/access/session-view.ts'
+import { changeIdHeader, retryHeader, tryOtherBroker } from '../../src/admin/http/access/session-view.ts'
 import { PATH_PREFIX } from './path-prefix.ts'
 import { Store } from './store.ts'
 
@@ -13,6 +13,8 @@ export class ApiError extends Error {
   readonly code: string
   /** From the header Retry-After, which a proxy may send. Otherwise 0. */
   readonly retryAfterMs: number
+  /** The request was a change, and the cluster may have applied it. */
+  isOutcomeUnknown = false
 
   constructor(status: number, code: string, message: string, retryAfterMs = 0) {
     super(message)
@@ -77,11 +79,14 @@ async function needsOtherBroker(response: Response): Promise<boolean> {
   return response.status === 409 && (await errorOf(response.clone())).code === tryOtherBroker
 }
 
+/** `crypto.randomUUID` is missing on a page without HTTPS. */
+const randomId = (): string => crypto.getRandomValues(new Uint32Array(4)).join('-')
+
 function send(method: Method, path: string, { query, body, signal }: RequestOptions, headers: Record<string, string> = {}) {
   return fetch(apiUrl(path, query), {
     method,
     signal: signal ?? null,
-    headers: { ...headers, ...(method === 'GET' ? {} : { 'content-type': 'application/json' }) },
+    headers: { ...headers, ...(method === 'GET' ? {} : { 'content-type': 'application/json', [changeIdHeader]: randomId() }) },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   }).catch((error: unknown) => {
     throw signal?.aborted === true ? error : new ApiError(0, '', `The node at ${location.host} did not respond. Check that it is running.`)
@@ -105,12 +110,18 @@ async function request(method: Method, path: string, options: RequestOptions): P
   return response
 }
 
+const isChange = (method: Method, { query }: RequestOptions): boolean => method !== 'GET' && String(query?.['dryRun']) !== 'true'
+
+/** Any other failure can follow the change: a lost or truncated response, a proxy's error, or a timeout inside the cluster. */
+const isRefusal = (error: unknown): boolean => error instanceof ApiError && error.status >= 400 && error.status < 500
+
 export async function api<T>(method: Method, path: string, options: RequestOptions = {}): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const response = await request(method, path, options)
       return (response.status === 204 ? undefined : await response.json()) as T
     } catch (error) {
+      if (isChange(method, options) && !isRefusal(error)) throw Object.assign(toApiError(error), { isOutcomeUnknown: true })
       await uploadAgainOrThrow(error, options, attempt)
     }
   }

@@ -6,6 +6,7 @@ import { Button } from './button.tsx'
 import { Command } from './command.tsx'
 import { TextField } from './fields.tsx'
 import { Loading, Notice } from './states.tsx'
+import { useChange } from './use-change.ts'
 import { useClusterName } from '../lib/cluster.ts'
 
 interface DialogProps {
@@ -13,12 +14,14 @@ interface DialogProps {
   readonly onClose: () => void
   /** Called for a submit button in the body or the footer, and for Enter in a field. */
   readonly onSubmit?: () => void
+  /** Escape does not close the dialog. */
+  readonly isLocked?: boolean
   readonly footer?: ComponentChildren
   readonly children: ComponentChildren
 }
 
 /** A modal dialog, open while it is rendered. The browser keeps the focus inside, and returns it on closing. */
-export function Dialog({ title, onClose, onSubmit, footer, children }: DialogProps) {
+export function Dialog({ title, onClose, onSubmit, isLocked = false, footer, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null)
   const titleId = useId()
   useLayoutEffect(() => {
@@ -32,10 +35,15 @@ export function Dialog({ title, onClose, onSubmit, footer, children }: DialogPro
     event.stopPropagation()
     onSubmit?.()
   }
-  // The browser reports the closing of a removed dialog too, when another dialog may have taken its place.
-  const closed = () => element.current?.isConnected === true && onClose()
+  const closed = () => {
+    // The browser reports the closing of a removed dialog too, when another dialog may have taken its place.
+    if (element.current?.isConnected !== true) return
+    // Not every browser supports `closedby`.
+    if (isLocked) element.current.showModal()
+    else onClose()
+  }
   return (
-    <dialog ref={element} class="dialog" aria-labelledby={titleId} onClose={closed}>
+    <dialog ref={element} class="dialog" aria-labelledby={titleId} closedby={isLocked ? 'none' : undefined} onClose={closed}>
       <Frame class="dialog-frame" onSubmit={submit}>
         <h2 id={titleId}>{visible(title)}</h2>
         <div class="dialog-body stack">{children}</div>
@@ -55,35 +63,52 @@ interface ConfirmProps<Preview> {
   readonly preview: () => Promise<Preview>
   readonly impact: (preview: Preview) => ComponentChildren
   readonly apply: (preview: Preview) => Promise<unknown>
+  /** The title of the notice about a change whose outcome is unknown. */
+  readonly unknownOutcome?: string
   readonly onDone?: (() => void) | undefined
   readonly onClose: () => void
+}
+
+function ChangeStatus({ change: { state, error }, unknownOutcome }: { change: ReturnType<typeof useChange>; unknownOutcome: string }) {
+  if (state === 'overdue')
+    return (
+      <Notice tone="warn" title="The change has no result yet.">
+        Closing this dialog does not cancel it. The page will show the result.
+      </Notice>
+    )
+  if (error === undefined) return null
+  const message = visible(error.message, { multiline: true })
+  if (state !== 'unknown') return <Notice tone="bad">{message}</Notice>
+  return (
+    <Notice tone="warn" title={unknownOutcome}>
+      Check the result before you repeat it. {message}
+    </Notice>
+  )
 }
 
 /** Shows the impact of a change and its equivalent command, and applies the change once it is confirmed. */
 export function ConfirmDialog<Preview extends { readonly command: string; readonly warning?: string | undefined }>(
   props: ConfirmProps<Preview>,
 ) {
-  const { title, confirmLabel, danger, typeToConfirm, onClose } = props
+  const { title, confirmLabel, danger, typeToConfirm, unknownOutcome = 'The change may have been applied.', onClose } = props
   const name = useClusterName()
   const [preview, setPreview] = useState<Preview>()
   const [error, setError] = useState<ApiError>()
-  const [busy, setBusy] = useState(false)
+  const change = useChange(title)
   const [typed, setTyped] = useState('')
-  const fail = (thrown: unknown) => {
-    setError(toApiError(thrown))
-    setBusy(false)
-  }
-  useEffect(() => void props.preview().then(setPreview, fail), [])
+  useEffect(() => void props.preview().then(setPreview, (thrown: unknown) => setError(toApiError(thrown))), [])
 
-  const ready = preview !== undefined && (typeToConfirm === undefined || typed === typeToConfirm)
+  const { state } = change
+  const isRunning = state === 'running'
+  const busy = isRunning || state === 'overdue'
+  const ready = preview !== undefined && state !== 'unknown' && (typeToConfirm === undefined || typed === typeToConfirm)
   const confirm = () => {
     if (!ready || busy) return
-    setBusy(true)
-    setError(undefined)
-    props.apply(preview).then(() => {
+    const onApplied = () => {
       onClose()
       props.onDone?.()
-    }, fail)
+    }
+    void change.start(() => props.apply(preview), onApplied)
   }
   const footer = (
     <>
@@ -92,14 +117,16 @@ export function ConfirmDialog<Preview extends { readonly command: string; readon
           Cluster <strong>{name}</strong>
         </span>
       )}
-      <Button onClick={onClose}>Cancel</Button>
+      <Button disabled={isRunning} onClick={onClose}>
+        {state === 'ready' || isRunning ? 'Cancel' : 'Close'}
+      </Button>
       <Button type="submit" variant={danger ? 'danger' : 'primary'} changes={[]} disabled={!ready} busy={busy}>
         {confirmLabel}
       </Button>
     </>
   )
   return (
-    <Dialog title={title} onClose={onClose} onSubmit={confirm} footer={footer}>
+    <Dialog title={title} onClose={onClose} onSubmit={confirm} isLocked={isRunning} footer={footer}>
       {preview === undefined && error === undefined && <Loading label="Checking the impact" />}
       {preview !== undefined && (
         <>
@@ -125,6 +152,7 @@ export function ConfirmDialog<Preview extends { readonly command: string; readon
         </>
       )}
       {error !== undefined && <Notice tone="bad">{visible(error.message, { multiline: true })}</Notice>}
+      <ChangeStatus change={change} unknownOutcome={unknownOutcome} />
     </Dialog>
   )
 }

@@ -224,8 +224,7 @@ function DeleteGroup({ groupId, isShare, onClose }: { readonly groupId: string; 
             <Text value={groupId} />
           </strong>{' '}
           and {plural(it.offsetCount, isShare ? 'start offset' : 'committed offset')} in {plural(it.topics.length, 'topic')}. A consumer
-          that joins later starts where
-          <code>{isShare ? 'share.auto.offset.reset' : 'auto.offset.reset'}</code> says.
+          that joins later starts where <code>{isShare ? 'share.auto.offset.reset' : 'auto.offset.reset'}</code> says.
         </p>
       )}
       apply={() => send(false)}

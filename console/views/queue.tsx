@@ -9,7 +9,7 @@ import { href, type ViewProps } from '../lib/router.ts'
 import { Button, Card, Facts, Loaded, Notice, Page, Stat, Stats, Table, Text } from '../ui/index.ts'
 import { known } from './lists/known.tsx'
 import { ActionDialog, type QueueAction } from './queues/actions.tsx'
-import { isFailing, percent } from './queues/counts.ts'
+import { isFailing, percent, rateHint } from './queues/counts.ts'
 import { Jobs } from './queues/jobs.tsx'
 import { QueueNotices } from './queues/notices.tsx'
 import { useRates } from './queues/rates.ts'
@@ -70,7 +70,7 @@ function Outcomes({ queue }: { readonly queue: QueueDetails }) {
         label="Failure rate"
         value={known(queue.failureRate, percent)}
         tone={isFailing(queue) ? 'bad' : undefined}
-        hint={queue.failureRate === null && queue.failed !== null ? 'No recent attempts' : 'Last 5 minutes'}
+        hint={rateHint(queue)}
       />
       <Stat label="Oldest job" value={known(queue.oldestAgeMs, duration)} />
       <Stat label="Added" value={rate('added')} hint="Approximate" />

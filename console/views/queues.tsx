@@ -78,7 +78,8 @@ function QueueTable({ queues, onRetry }: QueueList & { readonly onRetry: (name: 
               <a href={href(['queues', it.name])}>
                 <Text value={it.name} />
               </a>{' '}
-              {isFailing(it) && <Badge tone="bad">Failing</Badge>} {it.paused && <Badge tone="warn">Paused</Badge>}
+              {isFailing(it) ? <Badge tone="bad">Failing</Badge> : it.hasUnseenFailures && <Badge>Failures unknown</Badge>}{' '}
+              {it.paused && <Badge tone="warn">Paused</Badge>}
             </>
           ),
         },

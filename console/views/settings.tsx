@@ -40,7 +40,7 @@ export function SettingsView() {
   const [chosen, setChosen] = useQueryParam('broker')
   const [search, setSearch] = useQueryParam('search')
   const [editableOnly, setEditableOnly] = useQueryParam('editable', 'false')
-  const settings = useData<BrokerConfigs>('/broker-configs', { query: { broker: chosen || undefined } })
+  const settings = useData<BrokerConfigs>('/broker-configs', { query: { broker: chosen || undefined }, refreshOn: ['metadata'] })
   const [editing, setEditing] = useState<{ broker: number; entry: Entry }>()
   const shown = (all: readonly Entry[]) =>
     matching(all, search, (it) => it.name)

@@ -178,7 +178,7 @@ export interface Admin {
   deleteTopic(name: string, options: LossOptions): Promise<RecordLoss>
   deleteTopic(name: string): Promise<void>
 
-  /** Ordered by id. */
+  /** Ordered by id. Without Describe on the cluster, only the groups that the user may describe. */
   listGroups(): Promise<GroupSummary[]>
   /** The group's members, its total lag, and the lag of each partition in records and seconds. */
   describeGroup(groupId: string): Promise<GroupDescription>
@@ -434,6 +434,8 @@ export interface QueueSummary {
   readonly failed: number | null
   /** The failed fraction of the last five minutes' attempts, from 0 to 1. Also null without attempts. */
   readonly failureRate: number | null
+  /** A partition's leader changed in the last five minutes, so `failureRate` and `recentErrors` may omit recent failures. */
+  readonly hasUnseenFailures: boolean
   /** Up to five distinct errors, the latest first. Also null without Read on the queue's topic. */
   readonly recentErrors: readonly QueueError[] | null
   /** Failed for good, but not yet in the dead-letter topic. */

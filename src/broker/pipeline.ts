@@ -50,8 +50,8 @@ export const stages: readonly Stage[] = [
     name: 'Audit',
     apis: 'those in `api-changes.ts`',
     work: 'Logs each change with its principal, address and result, unless the controller does.',
-    wrap: (next, { context: { ports, view, audit } }) =>
-      auditedHandlers(next, { ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image }, audit),
+    wrap: (next, { context: { ports, view, audit }, groups }) =>
+      auditedHandlers(next, { ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image, groups }, audit),
   },
   {
     name: 'Authorization',

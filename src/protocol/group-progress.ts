@@ -36,7 +36,7 @@ export const groupProgressField = new PrivateField('GroupProgress', {
     records: int64('0+'),
     nextOffset: int64('0+'),
     waitingMs: int64('0+'),
-    /** A `ProgressState`. */
+    /** A `ProgressState`, or `unknown`. */
     state: string('0+'),
   }),
 })

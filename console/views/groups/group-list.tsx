@@ -42,11 +42,16 @@ export function GroupList({ topic }: { readonly topic?: string }) {
         )}
       </div>
       <Loaded of={page}>
-        {({ groups, total, unavailableBrokers }) => (
+        {({ groups, total, unavailableBrokers, mayHideGroups }) => (
           <>
             {unavailableBrokers.length > 0 && (
               <Notice tone="warn" title={`No response from broker ${unavailableBrokers.join(', ')}.`}>
                 Some groups may be missing until their coordinator has moved.
+              </Notice>
+            )}
+            {mayHideGroups && (
+              <Notice title="Some groups may be hidden from you.">
+                To see all groups, you need DESCRIBE on the cluster and on the groups.
               </Notice>
             )}
             <Card flush>
@@ -96,6 +101,8 @@ export function GroupList({ topic }: { readonly topic?: string }) {
                 />
               ) : list.search !== '' ? (
                 <Empty title="No group matches">The search finds any part of a group id.</Empty>
+              ) : mayHideGroups || unavailableBrokers.length > 0 ? (
+                <Empty title="No visible groups" />
               ) : topic === undefined ? (
                 <Empty title="No groups">A group appears when a consumer joins it or commits an offset.</Empty>
               ) : (

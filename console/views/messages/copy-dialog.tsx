@@ -58,6 +58,7 @@ export function CopyDialog({ topic, partition, offset, onCopied, onClose }: Prop
               )}
             </>
           )}
+          unknownOutcome="The record may have been written."
           apply={async (it) => onCopied(await api<ProducedRecord>('POST', path, { body: isCommitted(it) ? body : anyRecord }), target)}
           onClose={() => setReviewing(false)}
         />

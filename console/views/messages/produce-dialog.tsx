@@ -54,6 +54,7 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
               ` If the topic is compacted, it ${isTombstone ? 'deletes' : 'replaces'} the partition's earlier records with this key.`}
           </p>
         )}
+        unknownOutcome="The record may have been written."
         apply={() => api<ProducedRecord>('POST', path, { body }).then(onProduced)}
         onClose={() => setReviewing(false)}
       />

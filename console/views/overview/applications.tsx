@@ -36,6 +36,7 @@ function queueFinding(queue: Queue): Finding | [] {
   }
   if (stalls.length > 0) return { ...about, state: 'Stalled', text: `no new jobs from ${plural(stalls.length, 'partition')}` }
   if (waiting && queue.workers === 0 && !queue.paused) return { ...about, state: 'Stopped', text: `no workers, ${count(waiting)} waiting` }
+  if (queue.hasUnseenFailures) return { ...about, state: 'Unknown', text: 'its leader has changed, and does not know the recent failures' }
   return waiting === null || queue.failed === null ? { ...about, state: 'Unknown', text: 'its counts are unavailable' } : []
 }
 
@@ -43,6 +44,7 @@ function groupFinding({
   groupId: name,
   blockedPartitions,
   stoppedPartitions,
+  unknownProgressPartitions,
   unknownLagPartitions,
 }: GroupList['groups'][number]): Finding | [] {
   const finding = (state: Finding['state'], text: string, partitions: number): Finding => ({
@@ -53,6 +55,7 @@ function groupFinding({
   })
   if (blockedPartitions > 0) return finding('Blocked', 'no progress in', blockedPartitions)
   if (stoppedPartitions > 0) return finding('Stopped', 'unread records and no member for', stoppedPartitions)
+  if (unknownProgressPartitions > 0) return finding('Unknown', 'unread records and unknown progress in', unknownProgressPartitions)
   return unknownLagPartitions > 0 ? finding('Unknown', 'the lag is unavailable for', unknownLagPartitions) : []
 }
 
@@ -96,6 +99,7 @@ export function Applications() {
     queues.error && `Cannot check the queues. ${queues.error.message}`,
     groups.error && `Cannot check the groups. ${groups.error.message}`,
     missingBrokers.length > 0 && `Cannot check the groups of broker ${missingBrokers.join(', ')}, which does not respond.`,
+    groups.data?.mayHideGroups === true && 'Cannot check the groups and queues that are hidden from you.',
   ].filter((it) => typeof it === 'string')
   const [tone, title] = verdictOf(findings, gaps.length > 0, queues.data === undefined || groups.data === undefined)
   return (

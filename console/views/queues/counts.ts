@@ -19,4 +19,9 @@ export function isFailing({ failureRate, retrying }: Queue): boolean {
   return retrying ? (failureRate ?? 1) > failingRateMinWithRetries : (failureRate ?? 0) > failingRateMin
 }
 
+export function rateHint({ failureRate, failed, hasUnseenFailures }: Queue): string {
+  if (hasUnseenFailures) return 'Unknown before the change of leader'
+  return failureRate === null && failed !== null ? 'No recent attempts' : 'Last 5 minutes'
+}
+
 export const percent = (rate: number): string => (rate > 0 && rate < 0.01 ? '< 1%' : `${Math.round(rate * 100)}%`)

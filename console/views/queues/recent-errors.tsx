@@ -6,9 +6,9 @@ import { Details, line, RecordLink, timeCell } from './details.tsx'
 
 const pageErrors = 5
 
-export function RecentErrors({ queue: { name, recentErrors, failed } }: { readonly queue: Queue }) {
+export function RecentErrors({ queue: { name, recentErrors, failed, hasUnseenFailures } }: { readonly queue: Queue }) {
   const [opened, setOpened] = useState<NonNullable<Queue['recentErrors']>[number]>()
-  if (recentErrors === null ? !failed : recentErrors.length === 0) return null
+  if (recentErrors === null ? !failed : recentErrors.length === 0 && !hasUnseenFailures) return null
   return (
     <Card title="Recent errors" flush>
       <Table
@@ -16,7 +16,11 @@ export function RecentErrors({ queue: { name, recentErrors, failed } }: { readon
         rows={recentErrors ?? []}
         rowKey={(it) => it.message}
         pageSize={pageErrors}
-        empty="The errors are unknown. Reading them needs READ on the queue's topic."
+        empty={
+          recentErrors === null
+            ? "The errors are unknown. Reading them needs READ on the queue's topic."
+            : 'The errors before the change of leader are unknown. Dead jobs keep theirs.'
+        }
         columns={[
           { header: 'Last seen', wide: true, cell: (it) => timeCell(it.lastAt) },
           { header: 'Error', cell: (it) => line(it.message) },

@@ -61,8 +61,13 @@ function FigureValue({ figure: { state, ms }, elapsed }: { figure: Figure; elaps
 /** `compact` moves the explanations into tooltips. */
 export function Figures({ compact = false, ...props }: IncidentProps & { compact?: boolean }) {
   const elapsed = useElapsed(props)
-  const { detection, withoutLeader, fullSync } = props.incident
-  const figures = { Detection: detection, 'Without a leader': withoutLeader, 'To full sync': fullSync }
+  const { detection, withoutQuorum, withoutLeader, fullSync } = props.incident
+  const figures = {
+    Detection: detection,
+    ...(withoutQuorum && { 'Without a quorum': withoutQuorum }),
+    'Without a leader': withoutLeader,
+    'To full sync': fullSync,
+  }
   return (
     <dl class={`figures ${compact ? 'figures-compact' : ''}`}>
       {Object.entries(figures).map(([label, figure]) => (

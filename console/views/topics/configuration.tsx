@@ -13,7 +13,7 @@ import { inUnits, PropertyChanges, sourceLabels, Value } from '../lists/properti
 type Entry = TopicConfigs['configs'][number]
 
 export function Configuration({ topic }: { readonly topic: string }) {
-  const configs = useData<TopicConfigs>(apiPath('topics', topic, 'configs'))
+  const configs = useData<TopicConfigs>(apiPath('topics', topic, 'configs'), { refreshOn: ['metadata'] })
   const [search, setSearch] = useQueryParam('search')
   const [editing, setEditing] = useState<Entry>()
   const shown = (all: readonly Entry[]) =>

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { TopicCreation } from '../../../src/admin/http/api/topic-changes.ts'
+import { topicNameLengthMax } from '../../../src/protocol/topic-names.ts'
 import { api } from '../../lib/api.ts'
 import { count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
@@ -16,6 +17,8 @@ const policies = [
 ]
 
 const countError = (text: string) => (/^([1-9]\d{0,8})?$/.test(text) ? undefined : 'Enter a whole number above 0.')
+const nameError = (name: string) =>
+  name.length > topicNameLengthMax ? `Use at most ${topicNameLengthMax} characters. This name has ${name.length}.` : undefined
 const countOf = (text: string) => (text === '' ? undefined : Number(text))
 
 export function CreateTopic({ onClose }: { readonly onClose: () => void }) {
@@ -33,7 +36,11 @@ export function CreateTopic({ onClose }: { readonly onClose: () => void }) {
     ...lines.map((it) => ({ name: it.slice(0, it.indexOf('=')).trim(), value: it.slice(it.indexOf('=') + 1).trim() })),
   ]
   const body = { name: form.name.trim(), partitions: countOf(form.partitions), replicationFactor: countOf(form.replicas), configs }
-  const isValid = body.name !== '' && moreError === undefined && ![form.partitions, form.replicas, form.minIsr].some(countError)
+  const isValid =
+    body.name !== '' &&
+    nameError(body.name) === undefined &&
+    moreError === undefined &&
+    ![form.partitions, form.replicas, form.minIsr].some(countError)
   const preview = (signal?: AbortSignal) =>
     api<TopicCreation>('POST', '/topics', { query: { dryRun: 'true' }, body, ...(signal && { signal }) })
 
@@ -78,7 +85,15 @@ export function CreateTopic({ onClose }: { readonly onClose: () => void }) {
   }
   return (
     <FormDialog title="Create topic" isValid={isValid} onReview={() => setReviewing(true)} onClose={onClose}>
-      <TextField label="Name" {...field('name')} hint="Letters, digits, dots, underscores and hyphens." mono required autofocus />
+      <TextField
+        label="Name"
+        {...field('name')}
+        error={nameError(body.name)}
+        hint="Letters, digits, dots, underscores and hyphens."
+        mono
+        required
+        autofocus
+      />
       <div class="topic-counts">
         <TextField label="Partitions" {...countField('partitions')} />
         <TextField label="Replication factor" {...countField('replicas')} />

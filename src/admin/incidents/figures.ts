@@ -54,6 +54,10 @@ export function withoutLeaderOf(state: IncidentState, now: Timestamp): Figure {
   return { state: stateOfSource[source], ms, basis: `${origins[source]} to the last election` }
 }
 
+export function withoutQuorumOf({ from, until }: NonNullable<IncidentState['quorumLoss']>): Figure {
+  return { state: stateOfSource[from.source], ms: until - from.at, basis: `${origins[from.source]} to the controller's election` }
+}
+
 export function fullSyncOf(state: IncidentState, now: Timestamp): Figure {
   if (state.hasGap) return skipped
   if (state.shrunkBrokers.size === 0 && state.phases.every((it) => it.type === 'degraded')) return none('No replica left an ISR')

@@ -124,6 +124,21 @@ describe('incidents', () => {
     assert.equal(fold([elected(3), lost(broke(50))]).length, 2)
   })
 
+  test('a failure that is fenced only after a late election is a lost quorum, and its partitions are offline from the failure', () => {
+    const steps = (after: string): Step[] => [
+      { at: 28_000, controller: { epoch: 2, id: 3, previousId: 3 } },
+      { at: 28_200, brokers: broker(1, 'replaced', broke(27_200)), partitions: [change('1:1', after)] },
+      { at: 29_700, brokers: broker(1, 'unfenced'), partitions: [change(after, '1:1')] },
+    ]
+    const phases = (it?: Incident) => it?.phases.map(({ type, fromMs, toMs }) => `${type} ${fromMs}-${toMs}`)
+    const [offline] = fold(steps('-1:'))
+    assert.deepEqual([offline?.withoutQuorum?.ms, offline?.withoutLeader.ms, phases(offline)], [27_000, 28_700, ['offline 0-28700']])
+    assert.match(offline?.summary ?? '', /^The metadata quorum was lost/)
+    const [moved] = fold(steps('3:3'))
+    assert.deepEqual([moved?.withoutLeader.ms, phases(moved)?.[0]], [27_200, 'offline 0-27200'])
+    assert.equal(only([{ at: 990, controller: { epoch: 2, id: 2, previousId: 1 } }, lost(broke(900))]).withoutQuorum, undefined)
+  })
+
   test('a slow follower and a preferred leader election are incidents of their own', () => {
     const incidents = fold([
       { at: 1_000, partitions: [change('2:123', '2:12')] },

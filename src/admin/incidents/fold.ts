@@ -1,7 +1,7 @@
 import { type Millis, NO_NODE, type NodeId, partitionName, type Timestamp } from '../../base/units.ts'
 import type { BrokerTransition, ChangeEntry, PartitionTransition } from '../../metadata/recent-changes.ts'
 import { describeDegradation } from '../../protocol/degradations.ts'
-import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './figures.ts'
+import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf, withoutQuorumOf } from './figures.ts'
 import type { EventType, Incident } from './incident.ts'
 import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent } from './incident-state.ts'
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
@@ -14,6 +14,8 @@ const partitionsPerEventMax = 10
 export const overlapMs: Millis = 300_000
 /** An election belongs to a failure or another election that follows within this time. */
 const sequelMs: Millis = 10_000
+/** A majority of voters elects a controller sooner than this. */
+const quorumLossMsMin: Millis = 5_000
 
 type PartitionEvent = Extract<EventType, 'leaderElected' | 'uncleanElection' | 'partialElection' | 'offline' | 'isrShrunk' | 'isrExpanded'>
 const partitionEvents: readonly PartitionEvent[] = [
@@ -39,6 +41,8 @@ export class IncidentFold {
   private readonly isVisible: (topic: string) => boolean
   private readonly states: IncidentState[] = []
   private now: Timestamp = 0
+  /** The latest controller elections, oldest first. An election may precede the incident that it belongs to. */
+  private readonly electionTimes: Timestamp[] = []
   /** The incidents that the current entry has changed, with its partition events. */
   private touched = new Map<IncidentState, Map<PartitionEvent, PartitionTransition[]>>()
 
@@ -54,6 +58,7 @@ export class IncidentFold {
     if (entry.controller !== null) {
       const state = this.current(entry)
       state.controller = entry.controller
+      if (this.electionTimes.push(this.now) > incidentsMax) this.electionTimes.shift()
       this.addEvent(state, entry, 'controllerElected', `${controllerText(entry.controller)} (epoch ${entry.controller.epoch})`)
     }
     for (const broker of entry.brokers) this.onBroker(entry, broker)
@@ -127,9 +132,18 @@ export class IncidentFold {
     state.down.set(id, outage)
     if (state.outages.get(id)?.isControlled !== false) state.outages.set(id, outage)
     if (contact === null) return
+    this.maybeNoteQuorumLoss(state, lossOf(outage))
     const text = contact.kind === 'connectionLost' ? `The connection to broker ${id} broke` : `Last replication message from broker ${id}`
     const source = { metadataOffset: null, ...(contact.observer !== undefined && { observer: contact.observer }) }
     state.add({ type: contact.kind, at: failedAt(outage), ...source, text, partitionCount: 0, partitions: [] })
+  }
+
+  /** An active controller fences a failed broker at once. If it took an election first, and a late one, there was no quorum. */
+  private maybeNoteQuorumLoss(state: IncidentState, from: LeaderLoss): void {
+    const until = this.electionTimes.find((it) => it > from.at)
+    if (until === undefined || until - from.at < quorumLossMsMin) return
+    const longest = state.quorumLoss
+    if (longest === null || until - from.at > longest.until - longest.from.at) state.quorumLoss = { from, until }
   }
 
   private onPartition(entry: ChangeEntry, change: PartitionTransition, open: readonly IncidentState[]): void {
@@ -157,6 +171,8 @@ export class IncidentFold {
   private onLeaderLost(state: IncidentState, key: string, change: PartitionTransition): void {
     const outage = state.down.get(change.leaderBefore)
     const loss: LeaderLoss = outage === undefined ? { at: this.now, source: 'log' } : lossOf(outage)
+    const hadNoController = state.quorumLoss !== null && loss.at < state.quorumLoss.until
+    if (change.leader === NO_NODE || hadNoController) state.onOfflineSince(loss.at)
     if (change.leader === NO_NODE) {
       state.offline.set(key, { ...loss, topic: change.topic })
       state.wentOffline.add(key)
@@ -314,6 +330,7 @@ function incidentOf(state: IncidentState, now: Timestamp): Incident {
     endedAt,
     detection: detectionOf(state),
     withoutLeader: withoutLeaderOf(state, now),
+    ...(state.quorumLoss !== null && { withoutQuorum: withoutQuorumOf(state.quorumLoss) }),
     fullSync: fullSyncOf(state, now),
     phases: starts.map(({ type, at }, index) => {
       const to = starts[index + 1]?.at ?? endedAt

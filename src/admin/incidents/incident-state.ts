@@ -47,6 +47,8 @@ export class IncidentState {
   readonly moved = new Set<string>()
   readonly wentOffline = new Set<string>()
   longestLeaderless: { readonly ms: Millis; readonly source: LeaderLoss['source'] } | null = null
+  /** The longest time in which a failed broker could not be fenced, because there was no active controller. */
+  quorumLoss: { readonly from: LeaderLoss; readonly until: Timestamp } | null = null
   readonly phases: { readonly type: PhaseType; readonly at: Timestamp }[] = []
   readonly events: TimedEvent[] = []
   readonly electedUncleanly = new Set<string>()
@@ -81,6 +83,14 @@ export class IncidentState {
     const isUnobserved = source === 'unobserved' || longest?.source === 'unobserved'
     const next = longest === null || now - at > longest.ms ? { ms: now - at, source } : longest
     this.longestLeaderless = isUnobserved ? { ms: next.ms, source: 'unobserved' } : next
+  }
+
+  /** The log records a lost leader only when its broker is fenced, so the phase replaces those since the failure. */
+  onOfflineSince(at: Timestamp): void {
+    while ((this.phases.at(-1)?.at ?? -Infinity) >= at) this.phases.pop()
+    if (this.phases.at(-1)?.type === 'offline') return
+    if (this.phases.length >= eventsPerIncidentMax) this.phases.pop()
+    this.phases.push({ type: 'offline', at })
   }
 
   /** Starts the next phase, or ends the incident if nothing is outstanding. */

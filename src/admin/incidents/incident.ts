@@ -88,6 +88,8 @@ export interface Incident {
   readonly endedAt: Timestamp | null
   readonly detection: Figure
   readonly withoutLeader: Figure
+  /** Only if the metadata quorum was lost. */
+  readonly withoutQuorum?: Figure
   readonly fullSync: Figure
   readonly phases: readonly Phase[]
   readonly events: readonly IncidentEvent[]

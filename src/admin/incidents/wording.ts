@@ -43,6 +43,7 @@ export function titleOf(state: IncidentState): string {
 
 export function summaryOf(state: IncidentState): string {
   const sentences = causesOf(state)
+  if (state.quorumLoss !== null) sentences.unshift('the metadata quorum was lost, and no leader could be elected until it returned')
   if (state.controller !== null) sentences.push(controllerText(state.controller))
   // No sentence starts with a number, because the previous one may end with a node's id.
   const effects = [

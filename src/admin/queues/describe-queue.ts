@@ -16,7 +16,7 @@ import { offsetsAt } from '../loss/stored-records.ts'
 import { listTransactions } from '../transactions/coordinators.ts'
 import { countDeadJobs } from './dead-jobs.ts'
 import { deliveryDelayKey, findQueue, findQueues, type Queue, queueKeys, Settings } from './queue.ts'
-import { failureRateOf, type QueueError, recentErrorsOf } from './recent-outcomes.ts'
+import { failureRateOf, hasUnseenFailures, type QueueError, recentErrorsOf } from './recent-outcomes.ts'
 import { stallText } from './stall-text.ts'
 import { findVisibleTimerTopic } from './timer-topic.ts'
 
@@ -50,6 +50,8 @@ export interface QueueSummary extends Queue {
   readonly failed: number | null
   /** The failed fraction of the last five minutes' attempts, from 0 to 1. Also null without attempts. */
   readonly failureRate: number | null
+  /** A partition's leader changed in the last five minutes, so `failureRate` and `recentErrors` may omit recent failures. */
+  readonly hasUnseenFailures: boolean
   /** Up to five distinct errors, the latest first. Also null without Read on the queue's topic. */
   readonly recentErrors: readonly QueueError[] | null
   /** Failed for good, but not yet in the dead-letter topic. */
@@ -156,6 +158,7 @@ async function summarize(client: AdminClient, queue: Queue) {
     completed: sumOf(partitions.map((it) => it.outcomes?.completed ?? null)),
     failed: sumOf(partitions.map((it) => it.outcomes?.failed ?? null)),
     failureRate: failureRateOf(partitions),
+    hasUnseenFailures: hasUnseenFailures(partitions),
     recentErrors: recentErrorsOf(partitions, timers),
     archiving: total('archiving'),
     lost: total('lost'),

@@ -1,6 +1,6 @@
 // Combines the recent outcomes that the leaders of a queue's partitions report.
 import { sum } from '../../base/lists.ts'
-import { recentErrorsMax } from '../../protocol/queues/outcome-fields.ts'
+import { recentErrorsMax, recentWindowMs } from '../../protocol/queues/outcome-fields.ts'
 import type { SharePartitionCounts } from '../groups/share-partitions.ts'
 
 /** The failed attempts with one error message. */
@@ -16,6 +16,17 @@ export interface QueueError {
   readonly topic: string
   readonly partition: number
   readonly offset: number
+}
+
+/** A new leader's failure rate counts after this many attempts. */
+const representativeAttemptsMin = 20
+
+/** A leader keeps its recent outcomes in memory. The stored count shows that there were earlier failures, but not when. */
+export function hasUnseenFailures(partitions: readonly Pick<SharePartitionCounts, 'outcomes' | 'recent'>[]): boolean {
+  return partitions.some(({ outcomes, recent }) => {
+    if (outcomes === undefined || recent === undefined || outcomes.failed <= recent.failed) return false
+    return recent.leaderMs < recentWindowMs && recent.completed + recent.failed < representativeAttemptsMin
+  })
 }
 
 /** Covers the partitions whose leaders report, so that an outage does not hide the failures of the others. */

@@ -6,7 +6,7 @@ import { describeConfigs } from '../../network/client/configs.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { listAvailableGroups } from '../groups/list-groups.ts'
+import { listAvailableGroups, seesAllGroups } from '../groups/list-groups.ts'
 import { subscriptionOf } from '../groups/subscription.ts'
 import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { diskFindings, type SpaceOptions } from './disk-space.ts'
@@ -50,18 +50,31 @@ export async function checkTopics(client: AdminClient, topics: readonly CheckedT
 async function groupFindings(client: AdminClient, topics: readonly CheckedTopic[], options: CheckOptions): Promise<Finding[]> {
   const wanted = new Set(topics.flatMap((it) => it.groupOffsets.map(({ group }) => group)))
   if (wanted.size === 0) return []
-  const running = (await listAvailableGroups(client)).groups.filter((it) => wanted.has(it.groupId) && it.state !== 'Empty')
+  const [listed, seesAll] = await Promise.all([listAvailableGroups(client), seesAllGroups(client)])
+  const running = listed.groups.filter((it) => wanted.has(it.groupId) && it.state !== 'Empty')
   const slots = new Slots(groupsAtOnce)
   const readers = running.map(async (listing) => {
     const reads = await slots.run(() => subscriptionOf(client, listing))
     return topics.some((it) => reads(it.name) && it.groupOffsets.some(({ group }) => group === listing.groupId)) ? [listing.groupId] : []
   })
   const groups = (await Promise.all(readers)).flat()
-  if (groups.length === 0) return []
+  const unlisted = wanted.difference(new Set(listed.groups.map((it) => it.groupId)))
+  const unchecked = uncheckedGroups([...unlisted], listed.unavailableBrokers, seesAll)
+  if (groups.length === 0) return unchecked
   const isRefusal = options.skipActiveGroups !== true
   const cause = `These groups have running consumers or workers, which would repeat or skip the restored records: ${abbreviated(groups)}.`
   const remedy = `Stop them first${isRefusal ? ', or pass --skip-active-groups to leave them without their offsets' : ''}.`
-  return [{ kind: 'active-groups', isRefusal, cause, remedy }]
+  return [{ kind: 'active-groups', isRefusal, cause, remedy }, ...unchecked]
+}
+
+/** A group that no broker lists is stopped only if the list is complete. */
+function uncheckedGroups(unlisted: readonly string[], unavailableBrokers: readonly number[], seesAll: boolean): Finding[] {
+  if (unlisted.length === 0 || (seesAll && unavailableBrokers.length === 0)) return []
+  const reason = seesAll
+    ? `Broker ${unavailableBrokers.join(', ')} does not respond.`
+    : 'You need Describe on the cluster to see all groups.'
+  const cause = `Cannot check whether these groups have running consumers or workers: ${abbreviated(unlisted)}. ${reason}`
+  return [{ kind: 'active-groups', isRefusal: false, cause, remedy: 'Check that before you continue.' }]
 }
 
 async function ignoredSettings(client: AdminClient, topics: readonly CheckedTopic[], options: CheckOptions): Promise<Finding[]> {

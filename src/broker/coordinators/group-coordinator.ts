@@ -320,6 +320,13 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return this.stateMachines().flatMap((stateMachine) => stateMachine.views())
   }
 
+  /** The offsets of a group that this broker has taken over at or after `since`. */
+  inheritedOffsets(groupId: string, since: Millis): GroupView['offsets'] | null {
+    const count = this.options.image.topics.byName(OFFSETS_TOPIC)?.partitions.length
+    const stateMachine = count === undefined ? null : this.partitions.get(partitionOfKey(groupId, count))?.stateMachine
+    return stateMachine instanceof GroupStateMachine ? stateMachine.inheritedOffsets(groupId, since) : null
+  }
+
   /** Like `views`, for each partition of `__consumer_offsets` that is loaded. */
   viewsByPartition(): ReadonlyMap<number, readonly GroupView[]> {
     const views = new Map<number, readonly GroupView[]>()

@@ -101,7 +101,7 @@ async function refreshOffsets({ clock, view, endOffsets, startOffsets }: GroupMe
 function writeProgress(writer: MetricWriter, consumergroup: string, covered: TopicProgress, known: ProgressReport['partitions']): void {
   for (const { topic, partition, records, nextOffset } of known)
     writer.add(families.readableLag, nextOffset < 0 ? 0 : records, labels({ consumergroup, topic, partition }))
-  const stalled = known.filter((it) => it.state !== 'ok').length
+  const stalled = known.filter((it) => it.state === 'blocked' || it.state === 'stopped').length
   if (stalled > 0 || known.length === covered.commits.length + covered.uncommitted.length)
     writer.add(families.stalledPartitions, stalled, labels({ consumergroup, topic: covered.topic.name }))
 }

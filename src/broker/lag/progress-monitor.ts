@@ -35,6 +35,8 @@ interface Position extends BacklogQuery {
   lastSeenAt: Millis
   /** When a readable record was first observed. On the wall clock, so that `advanceClock` applies. */
   waitingSince: Timestamp | null
+  /** The wait began at an earlier coordinator, so it may be longer than this one has observed. */
+  isWaitInherited: boolean
   isSubscribed: boolean
   /** The group commits in other partitions of the topic. Here it may have started at the end, where kafkajs commits nothing. */
   mayBeAtEnd: boolean
@@ -47,7 +49,8 @@ interface Position extends BacklogQuery {
 
 /**
  * Times how long the next record of each partition has waited for a commit, in the groups that this broker coordinates. Rebalances, retention
- * and leader changes do not restart a wait. A new coordinator does.
+ * and leader changes do not restart a wait. A new coordinator does, and reports the state as unknown until the group commits or the wait
+ * is too long.
  */
 export class ProgressMonitor {
   private readonly deps: Deps
@@ -101,7 +104,13 @@ export class ProgressMonitor {
           if (it !== undefined && !isSubscribed && countsUncommitted(group)) it.wasInterrupted = true
           if (it?.from !== from) {
             const usualWaitMs = it === undefined ? 0 : Math.max(it.usualWaitMs * usualWaitDecay, it.wasInterrupted ? 0 : this.waitOf(it))
-            const times = { usualWaitMs, firstSeenAt: now, lastSeenAt: now, waitingSince: null }
+            const times = {
+              usualWaitMs,
+              firstSeenAt: now,
+              lastSeenAt: now,
+              waitingSince: null,
+              isWaitInherited: it === undefined && view.isInherited,
+            }
             const growth = { mayBeAtEnd, recordsMin: Infinity, hasGrown: false }
             it = { groupId: group.groupId, topic: topic.name, partition, from, isSubscribed, wasInterrupted: false, ...times, ...growth }
             this.positions.set(key, it)
@@ -135,7 +144,9 @@ export class ProgressMonitor {
         it.recordsMin = Math.min(it.recordsMin, backlog.records)
         it.waitingSince = nextOffset < 0 || (it.mayBeAtEnd && !it.hasGrown) ? null : (it.waitingSince ?? clock.wall())
         const waitingMs = this.waitOf(it)
-        const state = progressState(waitingMs, it.usualWaitMs, it.isSubscribed)
+        it.isWaitInherited &&= it.waitingSince !== null
+        const observed = progressState(waitingMs, it.usualWaitMs, it.isSubscribed)
+        const state = observed === 'ok' && it.isWaitInherited ? 'unknown' : observed
         rows.push({ groupId, topic, partition, committedOffset, records: backlog.records, nextOffset, waitingMs, state })
       }
     }

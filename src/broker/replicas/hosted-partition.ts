@@ -105,6 +105,8 @@ export class HostedPartition implements Sleeper {
   copiesFromStartIn: Epoch = NO_EPOCH
   /** The monotonic time of the last append, as leader or follower. */
   lastAppendAt: Millis = -Infinity
+  /** When this replica last became the leader. On the wall clock, so that `advanceClock` applies. */
+  private leaderSince: Timestamp = 0
   /** When this follower last skipped records that its leader had deleted, in monotonic time. It has no state for their producers. */
   lastSkip: { readonly at: Millis; readonly leaderEpoch: Epoch } | null = null
   /** The progress of setting aside the log's corrupt end before a comparison of logs. */
@@ -152,6 +154,11 @@ export class HostedPartition implements Sleeper {
 
   get directory(): LogDirectory {
     return this.currentDirectory
+  }
+
+  /** The time since this replica last became the leader. */
+  get leaderMs(): Millis {
+    return Math.max(0, Math.floor(this.deps.clock.wall() - this.leaderSince))
   }
 
   get isLeader(): boolean {
@@ -529,6 +536,7 @@ export class HostedPartition implements Sleeper {
       case 'isrChanged':
         return this.deps.isrChanged(this, effect.isr)
       case 'becameLeader':
+        this.leaderSince = this.deps.clock.wall()
         this.following = null
         this.log.maybeEndCompactionState()
         if (this.extension.hasOwnEpochs) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)

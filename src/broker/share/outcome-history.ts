@@ -3,11 +3,10 @@ import { offsetCount } from '../../base/offset-ranges.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { FailedRange } from '../../coordinators/share/partition/types.ts'
-import { type RecentError, recentErrorsMax } from '../../protocol/queues/outcome-fields.ts'
+import { type RecentError, recentErrorsMax, recentWindowMs } from '../../protocol/queues/outcome-fields.ts'
 import { boundedJobError } from '../../protocol/queues/queue-fields.ts'
 import type { ReportedErrors } from './dead-letters/last-errors.ts'
 
-const windowMs: Millis = 300_000
 const bucketMs: Millis = 10_000
 const errorAgeMsMax: Millis = 86_400_000
 
@@ -40,7 +39,7 @@ export class OutcomeHistory {
   }
 
   recentCounts(): typeof this.total {
-    const buckets = this.buckets.filter((it) => this.clock.mono() - it.startAt < windowMs)
+    const buckets = this.buckets.filter((it) => this.clock.mono() - it.startAt < recentWindowMs)
     return { completed: sum(buckets, (it) => it.completed), failed: sum(buckets, (it) => it.failed) }
   }
 
@@ -54,7 +53,7 @@ export class OutcomeHistory {
     let bucket = this.buckets.at(-1)
     if (bucket === undefined || now - bucket.startAt >= bucketMs) {
       bucket = { startAt: now, completed: 0, failed: 0 }
-      if (this.buckets.push(bucket) > windowMs / bucketMs) this.buckets.shift()
+      if (this.buckets.push(bucket) > recentWindowMs / bucketMs) this.buckets.shift()
     }
     bucket[outcome] += count
     this.total[outcome] += count

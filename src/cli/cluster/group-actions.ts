@@ -3,7 +3,7 @@ import { deleteGroup } from '../../admin/groups/delete-group.ts'
 import { deleteOffsets } from '../../admin/groups/delete-offsets.ts'
 import type { GroupMember } from '../../admin/groups/describe-group.ts'
 import { describeGroupWithLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
-import { listGroups } from '../../admin/groups/list-groups.ts'
+import { listGroups, seesAllGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, planSkip, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
 import { findVisibleTimerTopic } from '../../admin/queues/timer-topic.ts'
 import type { Position } from '../../client/records/positions.ts'
@@ -48,6 +48,8 @@ export async function list(context: Context, flags: ListFlags): Promise<void> {
     ),
   )
   if (rows.length < groups.length) context.note(`Add --queue-parts to show ${counted(groups.length - rows.length, 'more group')}.`)
+  if (!(await seesAllGroups(context.client)))
+    context.note('Other groups may be hidden from you. To list all groups, you need Describe on the cluster.')
 }
 
 export async function describe(context: Context, groupId: string): Promise<void> {

@@ -89,7 +89,7 @@ export async function describe(context: Context, name: string): Promise<void> {
         ['Dead:', queue.dead],
         ['Completed:', queue.completed],
         ['Failed attempts:', queue.failed],
-        ['Failure rate:', queue.failureRate === null ? null : `${rateText(queue)} in the last 5m`],
+        ['Failure rate:', describedRate(queue)],
         ['Oldest job:', ageText(queue.oldestAgeMs)],
         ['Workers:', queue.workers],
         ['Partitions:', queue.partitions],
@@ -153,8 +153,13 @@ function delayedOf({ delayed, retrying }: QueueSummary): number | null {
   return delayed === null ? null : delayed - (retrying ?? 0)
 }
 
-function rateText({ failureRate: rate }: QueueSummary): string | null {
-  if (rate === null) return null
+function describedRate(queue: QueueSummary): string | null {
+  if (queue.failureRate === null) return queue.hasUnseenFailures ? 'unknown, because a leader has changed' : null
+  return `${rateText(queue)} ${queue.hasUnseenFailures ? 'without the attempts before a change of leader' : 'in the last 5m'}`
+}
+
+function rateText({ failureRate: rate, hasUnseenFailures }: QueueSummary): string | null {
+  if (rate === null) return hasUnseenFailures ? 'unknown' : null
   return rate > 0 && rate < 0.01 ? '<1%' : `${Math.round(100 * rate)}%`
 }
 

@@ -57,6 +57,8 @@ import { isStreamsRecord, replayStreamsGroup } from './streams/replay.ts'
 export interface GroupView {
   readonly group: Group
   readonly offsets: ReadonlyMap<string, TopicOffsets>
+  /** The group existed before this coordinator became active. */
+  readonly isInherited: boolean
 }
 
 /** A wake-up later than this is not timer jitter: the node itself was paused and could not read heartbeats. */
@@ -79,6 +81,8 @@ const postponeMaxMs: Millis = 30_000
  */
 export class GroupStateMachine implements HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply> {
   private readonly state: GroupsState
+  private inherited = new WeakSet<Group>()
+  private activatedAt: Millis = -Infinity
 
   constructor(deps: GroupsDeps) {
     this.state = { deps, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<GroupDeadline>() }
@@ -86,7 +90,17 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
 
   views(): GroupView[] {
     const { groups, offsets } = this.state
-    return Array.from(groups.values(), (group) => ({ group, offsets: offsets.topicsOf(group.groupId) }))
+    return Array.from(groups.values(), (group) => ({
+      group,
+      offsets: offsets.topicsOf(group.groupId),
+      isInherited: this.inherited.has(group),
+    }))
+  }
+
+  /** The offsets of a group that this coordinator has taken over at or after `since`. */
+  inheritedOffsets(groupId: string, since: Millis): GroupView['offsets'] | null {
+    const group = this.state.groups.get(groupId)
+    return group !== undefined && this.activatedAt >= since && this.inherited.has(group) ? this.state.offsets.topicsOf(groupId) : null
   }
 
   /** The ids of all members, if the group reads one of the topics. */
@@ -149,6 +163,8 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
     const { state } = this
     switch (command.api) {
       case 'activate':
+        this.inherited = new WeakSet(state.groups.values())
+        this.activatedAt = now
         activateClassicGroups(state, result)
         activateConsumerGroups(state, result)
         activateStreamsGroups(state, result)

@@ -1,4 +1,5 @@
 // The private fields that count the outcomes of a queue's jobs.
+import type { Millis } from '../../base/units.ts'
 import { PrivateField } from '../private-field.ts'
 import { int64, type Message, string, structs, type Tagged } from '../schema.ts'
 
@@ -25,6 +26,7 @@ export function outcomeBytesOf(message: Tagged): number {
 }
 
 export const recentErrorsMax = 5
+export const recentWindowMs: Millis = 300_000
 
 /** In a partition of DescribeSharePartitions, for a queue's topic and its timer topic. */
 export const recentOutcomesField = new PrivateField('RecentOutcomes', {
@@ -40,6 +42,8 @@ export const recentOutcomesField = new PrivateField('RecentOutcomes', {
     { message: string('0+'), stack: string('0+'), count: int64('0+'), lastAt: int64('0+'), offset: int64('0+') },
     { nullable: '0+' },
   ),
+  /** The time since the last change of leader. 0 from release 0.8.0, and in the timer topic. */
+  leaderMs: int64('0+', { default: 0, tag: 0 }),
 })
 export type RecentOutcomes = Message<typeof recentOutcomesField.schema>
 export type RecentError = NonNullable<RecentOutcomes['errors']>[number]

@@ -1,8 +1,9 @@
 // @tier integration
-// @seconds 30
+// @seconds 45
 // The console's node buttons and demo load, on a real `odradek dev`.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { after, before, describe, test } from 'node:test'
 import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
@@ -125,6 +126,34 @@ describe('under odradek dev', () => {
     process.kill(victim.pid, 'SIGKILL')
     await moved(second)
   })
+})
+
+test('under --secure, the login form explains why the page has moved', { skip: withoutChromium }, async (t) => {
+  const directory = temporaryDirectory('console-dev-secure')
+  const dev = DevProcess.odradek(['dev', '--secure', '--data', directory, '--port', String(await freeDevPort()), '--http-port', '0'])
+  const browser = await startBrowser()
+  try {
+    const output = await dev.waitForOutput(/Console: \S+ .*with sasl.password from \S+\s/s)
+    const [, user = '', file = ''] = /Log in as (\w+), with sasl.password from (\S+)/.exec(output) ?? []
+    const page = await browser.open(t, /Console: (\S+)/.exec(output)?.[1] ?? '', { ignoreHTTPSErrors: true })
+    const click = (/** @type {string} */ name) => page.getByRole('button', { name, exact: true }).click()
+    const logIn = async () => {
+      await page.getByLabel('User name').fill(user)
+      await page.getByLabel('Password').fill(/^sasl\.password=(.*)$/m.exec(readFileSync(file, 'utf8'))?.[1] ?? '')
+      await click('Log in')
+    }
+    await logIn()
+    await click('Kill node 1')
+    await click('Kill')
+    await page.getByText(/Node 1 is not available, so this page has moved.*log in again/).waitFor()
+    await logIn()
+    await page.getByRole('button', { name: 'Restart node 1' }).waitFor()
+  } finally {
+    t.after(() => browser.stop())
+    dev.child.kill('SIGTERM')
+    await dev.ended
+    removeDirectory(directory)
+  }
 })
 
 test('odradek server has no development routes', async (t) => {

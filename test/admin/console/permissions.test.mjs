@@ -137,4 +137,24 @@ describe('permissions and limits of a page', { skip: withoutChromium }, () => {
     await page.getByText(/^Live$/).waitFor()
     assert.equal(await page.getByText(message).count(), 0)
   })
+
+  test('groups that the user may not see do not count as none', async (t) => {
+    for (const user of ['owner', 'operator']) {
+      await allow(user, ['ALL'], 'TOPIC', data.topic)
+      // This right lists every group, but does not reveal the topics that they read.
+      if (user === 'operator') await allow(user, ['DESCRIBE'], 'CLUSTER', 'kafka-cluster')
+      await setPassword(admin, scramOf(user), `${user}-secret`)
+      await until('the user exists', async () => (await fetch(`${url}/api/v1/topics`, { headers: basic(user) })).ok)
+      const page = await openAs(t, user, `/topics/${data.topic}/groups`)
+      await page.getByText('Some groups may be hidden from you.').waitFor()
+      assert.equal(await page.getByText('No group reads this topic').count(), 0)
+      await button(page, 'Delete').click()
+      const dialog = page.getByRole('dialog')
+      await dialog.getByText('Groups that are hidden from you may read this topic.').waitFor()
+      assert.match(await dialog.innerText(), /Groups\s+Unknown/)
+      assert.doesNotMatch(await dialog.innerText(), new RegExp(data.group))
+    }
+    const all = await (await fetch(`${url}/api/v1/groups?topic=${data.topic}`, { headers: basic('admin') })).json()
+    assert.deepEqual([all.total, all.mayHideGroups], [1, false])
+  })
 })

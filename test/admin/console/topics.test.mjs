@@ -76,6 +76,36 @@ describe('the topic views', { skip: withoutChromium }, () => {
     await page.getByText('No topics', { exact: true }).waitFor()
   })
 
+  test('the configuration follows changes, and the dialogs explain their limits', async (t) => {
+    const cli = cliFor(`127.0.0.1:${cluster.nodes[0].port}`)
+    await cli.ok('topic create notes')
+    await cli.ok('group reset readers --topic notes --to start --execute --yes')
+    const page = await browser.open(t, `${url}/topics/notes/configuration`)
+    const press = (name) => page.getByRole('button', { name, exact: true }).last().click()
+    await page.getByRole('row', { name: /^max.message.bytes/ }).waitFor()
+    await cli.ok('topic alter notes --config max.message.bytes=2000000')
+    await page.getByRole('row', { name: /^max.message.bytes Override 2000000/ }).waitFor()
+    await press('Delete')
+    await page.getByText('from Deleted topics for 1 h, or less if a disk fills up').waitFor()
+
+    await page.goto(`${url}/groups/readers`)
+    await page
+      .getByRole('button', { name: /^Delete( group)?$/ })
+      .first()
+      .click()
+    await page.getByText('starts where auto.offset.reset says').waitFor()
+
+    await page.goto(`${url}/topics`)
+    await press('Create topic')
+    await page.getByRole('dialog').getByLabel('Name').fill('n'.repeat(250))
+    await page.getByText('Use at most 249 characters. This name has 250.').waitFor()
+    assert.match(
+      (await api.request('POST', '/topics', { name: 'n'.repeat(250) })).body.message,
+      /at most 249 characters, but this one has 250/,
+    )
+    await cli.ok('topic delete notes --purge --yes')
+  })
+
   test('the page and the search are in the URL', async (t) => {
     for (let at = 10; at <= 60; at += 1) await api.request('POST', '/topics', { name: `topic-${at}`, partitions: 1 })
     const page = await browser.open(t, `${url}/topics`)

@@ -67,3 +67,6 @@ export interface SessionView {
   /** Only after a logout. `pending`: other brokers may still accept the login. */
   readonly logout?: 'ended' | 'pending' | undefined
 }
+
+/** A random value for each change that the page sends. A node applies a change with the same value only once. */
+export const changeIdHeader = 'x-odradek-change-id'

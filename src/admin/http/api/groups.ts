@@ -31,6 +31,8 @@ const lagQualifiers = {
   stoppedPartitions: described(v.number(), 'The number of partitions with such a record that no member reads.'),
 }
 
+export const mayHideGroups = described(v.boolean(), "The user's rights may hide further groups, or the topics and lag of listed ones.")
+
 const groupList = v.object({
   groups: v.array(
     v.object({
@@ -43,10 +45,15 @@ const groupList = v.object({
       topics: v.pipe(v.array(v.string()), v.description('The topics that are assigned or have committed offsets.')),
       lag: v.pipe(numberOrNull, v.description('In records. Null if no partition has a known lag, or if a broker does not respond.')),
       ...lagQualifiers,
+      unknownProgressPartitions: described(
+        v.number(),
+        'The number of partitions with lag that may be blocked or stopped, as after a change of coordinator.',
+      ),
     }),
   ),
   total: v.pipe(v.number(), v.description('The groups that match, on all pages.')),
   unavailableBrokers: v.pipe(v.array(v.number()), v.description('The groups that these brokers coordinate may be missing.')),
+  mayHideGroups,
 })
 export type GroupList = Shape<typeof groupList>
 

@@ -53,6 +53,10 @@ const summary = v.object({
   completed: described(numberOrNull, "The jobs that have succeeded, since the queue's creation or the last reset of its group's offsets."),
   failed: described(numberOrNull, 'The attempts that have failed in that time.'),
   failureRate: described(numberOrNull, "The failed fraction of the last five minutes' attempts, from 0 to 1. Also null without attempts."),
+  hasUnseenFailures: described(
+    v.boolean(),
+    "A partition's leader changed in the last five minutes, so `failureRate` and `recentErrors` may omit recent failures.",
+  ),
   recentErrors: described(
     v.nullable(v.array(queueError)),
     "Up to five distinct errors, the latest first. Needs Read on the queue's topic.",

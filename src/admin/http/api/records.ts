@@ -24,6 +24,7 @@ import { posixQuoted } from '../../../base/shell-quoted.ts'
 import type { Millis } from '../../../base/units.ts'
 import { commandLine, withOperand } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
 import { requireOnTopic } from './permissions.ts'
@@ -265,7 +266,13 @@ async function produceOne(context: RequestContext, topic: string, record: Record
   const onWritten = (partition: number, offset: number): void => void (produced = { partition, offset: offset < 0 ? null : offset })
   const producer = await TopicWriter.open(context.admin, { topic, onWritten })
   producer.append(record, 0)
-  await producer.flush()
+  try {
+    await producer.flush()
+  } catch (error) {
+    if (producer.inDoubtCount === 0 || !(error instanceof AdminError)) throw error
+    // A status below 500 would mean that nothing has changed.
+    throw new ApiError(error.code === 'REQUEST_TIMED_OUT' ? 504 : 503, error.code, `${error.message} The write may still take effect.`)
+  }
   return produced
 }
 

@@ -6,6 +6,7 @@ import { perNode, type Exchange, type RequestContext } from './context.ts'
 import { ApiError, apiErrorOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import { bodyBytesMaxDefault, bodyOf, type Fields, parse, queryOf } from './input.ts'
+import { refuseRepeatedChange } from './repeated-changes.ts'
 
 export const apiPrefix = '/api/v1'
 /** Half of the listener's connections, so that streams leave room for requests and probes. */
@@ -144,6 +145,7 @@ export function change<
       const action = [declaration.method, pathname + search]
       // The input is read as part of the change, so that a malformed request is logged too.
       const apply = async () => {
+        refuseRepeatedChange(context)
         const input = await read()
         if (declaration.audit !== undefined) action.push(declaration.audit(input))
         return declaration.apply(context, input)

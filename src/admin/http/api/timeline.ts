@@ -49,6 +49,7 @@ const incident = v.object({
   endedAt: described(v.nullable(v.number()), 'Null while the incident lasts.'),
   detection: figure,
   withoutLeader: described(figure, 'The longest time that any one partition had no working leader.'),
+  withoutQuorum: v.optional(described(figure, 'Only if the metadata quorum was lost: the time without an active controller.')),
   fullSync: figure,
   phases: v.array(v.object({ type: v.picklist(phaseTypes), fromMs: v.number(), toMs: v.nullable(v.number()) })),
   events: v.array(event),

@@ -15,6 +15,7 @@ import { movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopic } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
 import { acceptedLoss, changesOf, configAlteration, configChanges, impactOf, settings, settingsOf } from './config-changes.ts'
+import { mayHideGroups } from './groups.ts'
 import { requireOnTopic } from './permissions.ts'
 import { previewedBound, recordLoss, refusingQuery } from './record-loss.ts'
 import { change, described, integerField, type Shape } from './route.ts'
@@ -62,13 +63,18 @@ const topicDeletion = v.object({
     v.description(`The first ${namedGroupsMax} of these groups.`),
   ),
   unavailableBrokers: v.array(v.number()),
+  mayHideGroups,
+  restorableMs: described(
+    v.number(),
+    'How long brokers keep the files for a restore, unless their disks fill up. 0: no restore is possible.',
+  ),
 })
 export type TopicDeletion = Shape<typeof topicDeletion>
 
 const deletedRecords = v.object({ records: described(v.number(), 'An upper bound, from the offsets.'), loss: recordLoss })
 const endOffsets = v.array(integerField(0, Number.MAX_SAFE_INTEGER))
 const topicEmptying = v.object({
-  ...v.pick(topicDeletion, ['command', 'topicId', 'groupCount', 'groups', 'unavailableBrokers']).entries,
+  ...v.pick(topicDeletion, ['command', 'topicId', 'groupCount', 'groups', 'unavailableBrokers', 'mayHideGroups']).entries,
   ...deletedRecords.entries,
   endOffsets: described(endOffsets, 'By partition.'),
 })
@@ -84,7 +90,7 @@ function resourceOf(name: string, body: Shape<typeof configChanges>): ResourceCh
 async function readersOf(admin: AdminClient, topic: string) {
   const page = await listGroupPage(admin, { topic, search: '', sort: 'groupId', order: 'asc', offset: 0, limit: namedGroupsMax })
   const groups = page.groups.map(({ groupId, state }) => ({ groupId, state }))
-  return { groupCount: page.total, groups, unavailableBrokers: page.unavailableBrokers }
+  return { groupCount: page.total, groups, unavailableBrokers: page.unavailableBrokers, mayHideGroups: page.mayHideGroups }
 }
 
 async function previewedTopic(admin: AdminClient, verb: string, name: string, previewedId: string | undefined) {
@@ -258,6 +264,7 @@ export const topicChangeRoutes = [
         bound: countBound(loss, [described]),
         ...topicSizes(partitions),
         ...readers,
+        restorableMs: context.broker.view.config.deletedTopicRetentionMs,
       }
     },
     apply: async ({ admin }, { params, query }) => {

@@ -1,11 +1,15 @@
 import * as v from 'valibot'
 import { describeConfigs } from '../../../network/client/configs.ts'
+import { topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { describeTopicDetails } from '../../topic-details.ts'
 import { listTopicPage, topicSortKeys } from '../../topic-page.ts'
 import { booleanParam, pageParams, route, type Shape } from './route.ts'
 
-const topicNameLengthMax = 249
-export const topicName = v.pipe(v.string(), v.minLength(1), v.maxLength(topicNameLengthMax))
+export const topicName = v.pipe(
+  v.string(),
+  v.minLength(1, 'A topic needs a name'),
+  v.maxLength(topicNameLengthMax, (it) => `A topic name has at most ${topicNameLengthMax} characters, but this one has ${it.received}`),
+)
 export const topicParams = v.object({ topic: topicName })
 
 const size = v.pipe(

@@ -122,7 +122,8 @@ async function describe(deps: Deps, groupId: string, hosted: HostedPartition, by
   let fields = counts.finishedBelow === null ? field : validStartOffsetField.write({ offset: counts.finishedBelow }, field)
   if (groupId === hosted.topic && deps.shares.settingsOf(groupId).deadLetters) {
     const history = deps.shares.historyOf(hosted)
-    const recent = { ...history.recentCounts(), retrying: counts.retrying, retryingEnd: 0, errors: mayRead ? history.recentErrors() : null }
+    const errors = mayRead ? history.recentErrors() : null
+    const recent = { ...history.recentCounts(), retrying: counts.retrying, retryingEnd: 0, errors, leaderMs: hosted.leaderMs }
     fields = recentOutcomesField.write(recent, withOutcomes(counts.outcomes, fields))
   }
   const lost = deps.lost.countOf(groupId, hosted)

@@ -11,13 +11,15 @@ import { type Handlers, noResponse, type RequestContext, type ResponseDraftOf, w
 import { apiChanges, type Item, type ItemsOf } from './api-changes.ts'
 import { actorOf, type AuditTrail, type Change, success } from './audit-trail.ts'
 import { JoinedResets } from './joined-resets.ts'
-import { routineChecks } from './routine-requests.ts'
+import { type InheritedOffsets, routineChecks } from './routine-requests.ts'
 import type { AuditedApi } from './unaudited-apis.ts'
 
 export interface AuditingNode {
   readonly ports: Pick<Ports, 'clock' | 'log'>
   /** Null without `authorizer.class.name`. */
   readonly authorizer: Authorizer | null
+  /** Only on a broker. */
+  readonly groups?: InheritedOffsets
   image(): ClusterImage
 }
 
@@ -36,8 +38,14 @@ export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: A
   const may = (context: RequestContext, operation: 'ALTER' | 'CLUSTER_ACTION'): boolean =>
     node.authorizer?.allows(context, operation, 'Cluster', CLUSTER_NAME) ?? true
   const resets = new JoinedResets(node.ports.clock)
-  const routine = routineChecks(node.ports.clock, resets, (context) => may(context, 'CLUSTER_ACTION'))
   const topicName = (id: string): string => node.image().topics.byId(id)?.name ?? id
+  const routine = routineChecks({
+    clock: node.ports.clock,
+    resets,
+    groups: node.groups,
+    topicName,
+    hasNodeRights: (context) => may(context, 'CLUSTER_ACTION'),
+  })
 
   const audited = (api: AuditedApi, next: AnyHandler): AnyHandler => {
     // The tables' types have matched each function to its API.
@@ -109,7 +117,7 @@ function changesOf(items: readonly Item[], response: Struct | null): Iterable<Ch
   for (const { object, details, errorCode } of items) {
     const code = typeof overall === 'number' && overall !== ErrorCode.NONE ? overall : errorCode
     // The coordinator has not looked at the request, and the client repeats it.
-    if (code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) continue
+    if (code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS || code === ErrorCode.NOT_COORDINATOR) continue
     const result = response === null || code === undefined ? noResult : code === ErrorCode.NONE ? success : errorName(code)
     const key = `${result} ${object}`
     const change = changes.get(key) ?? { object, result, details: [] }
