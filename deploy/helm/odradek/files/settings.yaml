@@ -256,6 +256,7 @@ broker:
   odradek.memory.limit.bytes: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
   odradek.metadata.ballast.bytes: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
   odradek.metadata.loss.check.enable: {"pattern":"(?i)true|false","expected":"true or false"}
+  odradek.metrics.password.sha256: {}
   odradek.mirror.credentials.dir: {}
   odradek.platformatic.failover.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.producer.state.max.entries: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
