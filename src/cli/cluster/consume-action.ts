@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs'
 import { type Position, selectPartitions } from '../../client/records/positions.ts'
 import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'
-import { awaitOpenTransactions, describeWithheld, type WithheldRange } from '../../admin/records/open-transactions.ts'
+import { awaitOpenTransactions, describeWithheld, type WithheldRange, withheldRanges } from '../../admin/records/open-transactions.ts'
 import { type ReadOptions, readRecords } from '../../admin/records/read-records.ts'
 import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
 import { CommandError, type Context } from './context.ts'
@@ -74,12 +74,24 @@ export async function consume(context: Context, topics: readonly string[], flags
     else if (progress.offsetsRemaining === 0 && performance.now() - activeAt >= idleTimeout) break
   }
   checkComplete(withheld, count === flags.maxRecords)
+  await maybeNoteWithheld(context, topics, flags, count)
+}
+
+async function partitionsOf(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<TopicPartition[]> {
+  return (await Promise.all([...new Set(topics)].map((it) => selectPartitions(context.client, it, flags.partition)))).flat()
 }
 
 async function awaitWithheld(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<readonly WithheldRange[]> {
   if (flags.toEnd !== true || flags.isolationLevel !== 'read_committed') return []
-  const selected = await Promise.all([...new Set(topics)].map((it) => selectPartitions(context.client, it, flags.partition)))
-  return awaitOpenTransactions(context.client, selected.flat())
+  return awaitOpenTransactions(context.client, await partitionsOf(context, topics, flags))
+}
+
+/** A partition behind an open transaction looks idle. This is no error, because the transaction may have only just begun. */
+async function maybeNoteWithheld(context: Context, topics: readonly string[], flags: ConsumeFlags, count: number): Promise<void> {
+  const wasIdle = flags.idleTimeout !== undefined && flags.toEnd !== true && count !== flags.maxRecords
+  if (!wasIdle || flags.isolationLevel !== 'read_committed') return
+  const withheld = await withheldRanges(context.client, await partitionsOf(context, topics, flags))
+  if (withheld.length > 0) context.note(`Warning: the output may be incomplete. ${describeWithheld(withheld)}`)
 }
 
 /** A copy that ends at an open transaction must not look complete. */
