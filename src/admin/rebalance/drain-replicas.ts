@@ -35,7 +35,14 @@ export async function nextDrainMoves(client: AdminClient, drain: Drain, rounds: 
   }
   const left = state.partitions.filter(isLeft)
   if (left.length === 0) return []
-  const problem = `Broker ${drain.exclude.join(', ')} still has replicas of ${partitionList(left.map(nameOf))}.`
+  // An earlier round may have started the maintenance, which outlasts a failed drain.
+  const maintenanceNotes = state.brokers
+    .filter((it) => drain.exclude.includes(it.id) && it.inMaintenance === true)
+    .map(({ id }) => `Broker ${id} stays in maintenance until you run "odradek node undrain ${id}".`)
+  const problem = [
+    `Broker ${drain.exclude.join(', ')} still has replicas of ${partitionList(left.map(nameOf))}.`,
+    ...maintenanceNotes,
+  ].join(' ')
   if (rounds >= drainRoundsMax)
     throw new AdminError(
       'INVALID_REPLICA_ASSIGNMENT',

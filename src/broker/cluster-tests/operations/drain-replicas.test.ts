@@ -75,6 +75,17 @@ test('a drain fails with the partitions that cannot move', async () => {
   await assert.rejects(run(nextDrainMoves(admin, drain, drainRoundsMax, () => {})), /wide-0.*Stop creating topics/)
 })
 
+test('only a drain of all topics starts the maintenance, and a later failure names it', async () => {
+  const { admin, run, state, create, follow } = await startDrain()
+  await run(follow())
+  await create('late', [3, 1])
+  await run(nextDrainMoves(admin, { ...drain, topics: ['late'] }, 1, () => {}))
+  assert.ok((await state()).brokers.every((it) => it.inMaintenance !== true))
+  await run(nextDrainMoves(admin, drain, 1, () => {}))
+  await create('wide', [1, 2, 3])
+  await assert.rejects(run(nextDrainMoves(admin, drain, 2, () => {})), /stays in maintenance until you run "odradek node undrain 3"/)
+})
+
 test('a cancelled drain starts no further moves', async () => {
   const { admin, run, create, follow, left } = await startDrain(100)
   await create('late', [3, 1])
