@@ -31,6 +31,12 @@ test('a count bound refuses more records, a further uncounted partition and anot
   assert.throws(() => checkCountBound(bound, counting(0), [{ ...topic, id: 'another' }]), { code: 'INCONSISTENT_TOPIC_ID' })
 })
 
+test('a count bound also covers the records that a change removes later', () => {
+  const later = (laterRecords: number) => ({ ...counting(1), laterRecords })
+  checkCountBound(countBound(later(2)), later(2))
+  assert.throws(() => checkCountBound(countBound(later(2)), later(3)), { code: 'POLICY_VIOLATION' })
+})
+
 test('a damaged bound, or one of the other kind, is refused', () => {
   const [offsets, count] = [offsetBound([{ id: topic.id, records: 1, endOffsets: [1] }]), countBound(counting(1), [topic])]
   for (const bound of ['', 'undefined', count, `${offsets}.`, `${offsets}.-1`])
