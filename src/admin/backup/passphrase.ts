@@ -59,7 +59,9 @@ export async function chooseKeys(
     case 'plain-location':
       return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: false }
     case 'plain-by-choice':
-      onWarning?.('This series stores readable records, because a run had --no-encrypt. To end that, pass --passphrase-file without --no-encrypt.')
+      onWarning?.(
+        'This series stores readable records, because a run had --no-encrypt. To end that, pass --passphrase-file without --no-encrypt.',
+      )
       return { ...(await plainKeys(repository, headers, passphrase, options)), isPlainByChoice: true }
     case 'encrypted':
       return encryptingKeys(repository, headers, unreadable, passphrase, options)
