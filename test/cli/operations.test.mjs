@@ -183,7 +183,7 @@ test('a transaction that no coordinator knows is aborted in its partition', asyn
   await cli.ok('produce lost -p 0', { input: 'blocked\n' })
   await fails(abortAtStart('lost', 0), 64, /pass --yes/)
   await cli.ok(`${abortAtStart('lost', 0)} --dry-run`)
-  assert.equal(await committedIn('lost'), '')
+  await fails('consume lost -e', 1, /withholds all records of lost-0 from offset 0/)
   await cli.ok(`${abortAtStart('lost', 0)} -y`)
   assert.equal(await committedIn('lost'), 'blocked\n')
   await fails(`${abortAtStart('lost', 0)} -y`, 1, /No open transaction starts at offset 0/)

@@ -50,9 +50,8 @@ CASES = {
     "nested": (ProtobufSerializer(Order.Line, registry, conf), ProtobufDeserializer(Order.Line, conf),
                Order.Line(id=2**64 - 1, price={"cents": -5}, at=at)),
 }
-# In odradek/client, a JSON number is a double, and a Protobuf timestamp is a Date.
+# In odradek/client, a Protobuf timestamp is a Date.
 ROUNDED = {
-    "json": {"id": 9223372036854776000},
     "nested": Order.Line(id=2**64 - 1, price={"cents": -5}, at=at.replace(microsecond=678000)),
 }
 

@@ -52,8 +52,9 @@ test("Apicurio and Confluent's serializers", { skip: without('java', 'schemaRegi
   const client = await connect({ bootstrapServers: bootstrap, schemaRegistry: url })
   t.after(() => client.close())
   await t.test('odradek/client decodes and encodes every format', async () => {
+    const json = (options) => jsonSchema({ ...options, largeIntegers: 'bigint' })
     const nested = (options) => protobuf({ ...options, message: 'shop.Order.Line' })
-    for (const [name, codec] of Object.entries({ avro, json: jsonSchema, proto: protobuf, nested })) {
+    for (const [name, codec] of Object.entries({ avro, json, proto: protobuf, nested })) {
       const value = codec({ subject: `${name}-value` })
       let read
       const consumer = client.consume({ topics: [typedTopic(name, { value })] }, (record) => (read = record))

@@ -37,7 +37,9 @@ runbook(
     }
     const assertBlocked = async () => {
       await deployment.produce()
-      assert.deepEqual(await deployment.read('orders'), deployment.acknowledged[0].slice(0, -1))
+      const { status, stdout, stderr } = await deployment.cli.run('consume orders -p 0 --to-end')
+      assert.deepEqual([status, stdout.split('\n').slice(0, -1)], [1, deployment.acknowledged[0].slice(0, -1)])
+      assert.match(stderr, /An open transaction withholds/)
     }
 
     await step('init', { transactionalId: 'stuck' })
