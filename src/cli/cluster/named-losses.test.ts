@@ -74,7 +74,12 @@ const countOf = (site: ClusterWorld, topic: string) => site.recordsOf(site.leade
 test('a failover needs the name of each topic that still follows the source', async () => {
   const { east, west } = await mirroredSites()
   const run = (names: string[], topic?: string[], meanwhile?: () => Promise<void>) =>
-    command(west, names, (context, flags) => failover(context, 'east', { ...flags, ...(topic && { topic }) }), meanwhile)
+    command(
+      west,
+      names,
+      (context, flags) => failover(context, 'east', { ...flags, ...(topic && { topic, fenceSource: false }) }),
+      meanwhile,
+    )
   assert.match(await run(['incomplete:a']), /not name: incomplete:b\. .*--allow-loss=incomplete:a,incomplete:b .*Nothing was changed/)
   assert.match(await run(['incomplete:a', 'incomplete:b'], undefined, () => addMirrored(east, west, 'c')), /not name: incomplete:c\./)
   assert.equal(await statesOf(west), 'mirroring,mirroring,mirroring')
@@ -103,7 +108,7 @@ test('a failover needs the name of a topic or of the groups that the link has sk
 
 test('a failback stops before it truncates a topic that diverged after the plan', async () => {
   const { east, west } = await mirroredSites()
-  await west.run(switchOver.failover(west.admin(), 'east'))
+  await west.run(switchOver.failover(west.admin(), 'east', { fencesSource: false }))
   await east.run(write(east, 'a'))
   const run = (names: string[], meanwhile?: () => Promise<void>) =>
     command(
