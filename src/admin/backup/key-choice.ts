@@ -3,7 +3,7 @@
 // Promise: a run with a passphrase stores readable records only with --no-encrypt. A run without one stores them in an encrypted location only
 // if --no-encrypt asked for that, in this run or earlier in its series. The run's passphrase opens the key that it uses, and a passphrase that
 // does not open the previous backup is refused without --new-passphrase. This holds through interrupted runs, several series in one location,
-// and the plain backups of 0.6.0.
+// and stored backups without a key.
 //
 // Beyond the promise:
 // - Headers are not authenticated. A forged one can make a run without a passphrase store readable records, but only by denying every key or
