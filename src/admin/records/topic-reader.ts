@@ -1,3 +1,4 @@
+import { sum } from '../../base/lists.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Offset, Timestamp, TopicPartition } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -68,9 +69,8 @@ export class TopicReader {
   /** ListOffsets by partition. Omits unavailable partitions, and those without a record at or after the timestamp. */
   async offsets(partitions: readonly TopicPartition[], timestamp: number): Promise<Map<number, Offset>> {
     const options = { readCommitted: this.options.readCommitted, waitForLeaders: false, timeoutMs: listTimeoutMs }
-    const available = partitions.filter((it) => !this.unavailable.has(it.partition))
     const offsets = new Map<number, Offset>()
-    for (const at of await listOffsets(this.client, available, timestamp, options)) {
+    for (const at of await listOffsets(this.client, this.availableAmong(partitions), timestamp, options)) {
       if (at.error !== null) this.onUnreadable(at, brokerError(ErrorCode[at.error], `read partition ${at.partition}`))
       else if (at.offset !== null) offsets.set(at.partition, at.offset)
     }
@@ -81,15 +81,14 @@ export class TopicReader {
   async endOffsets(partitions: readonly TopicPartition[]): Promise<Map<number, Offset>> {
     const [ends, withheld] = await Promise.all([
       this.offsets(partitions, latestTimestamp),
-      this.options.readCommitted
-        ? withheldRanges(
-            this.client,
-            partitions.filter((it) => !this.unavailable.has(it.partition)),
-          )
-        : [],
+      this.options.readCommitted ? withheldRanges(this.client, this.availableAmong(partitions)) : [],
     ])
-    this.offsetsWithheld = withheld.reduce((sum, it) => sum + it.endOffset - it.offset, 0)
+    this.offsetsWithheld = sum(withheld, (it) => it.endOffset - it.offset)
     return ends
+  }
+
+  private availableAmong(partitions: readonly TopicPartition[]): TopicPartition[] {
+    return partitions.filter((it) => !this.unavailable.has(it.partition))
   }
 
   /** Yields the records of the ranges in pages, which are empty while nothing arrives. */

@@ -210,15 +210,8 @@ async function removeAll(
   })
   if (!flags.dryRun && found.length > 0) {
     const previewedIds = topics.map((it) => it.id)
-    if (context.asks)
-      checkSameTopics(
-        previewedIds,
-        await existingTopics(
-          context,
-          topics.map((it) => it.name),
-          { ifExists: true },
-        ),
-      )
+    const previewedNames = topics.map((it) => it.name)
+    if (context.asks) checkSameTopics(previewedIds, await existingTopics(context, previewedNames, { ifExists: true }))
     for (const [at, topic] of topics.entries()) {
       await deleteTopic(context.client, topic, { purge }).catch((error: unknown) => {
         if (at > 0) context.note(`Deleted before the failure: ${found.slice(0, at).join(', ')}.`)

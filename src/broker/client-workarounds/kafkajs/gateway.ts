@@ -82,10 +82,11 @@ export class KafkajsGateway implements ClientWorkaround {
       this.clients.classify(request, connection, context.connection)
       return mapResponse(next(request, context), (response: ResponseDraftOf<'metadata'>) => {
         if (hasErrors(response)) return response
+        const leaders = leadersOf(response)
         // A producer keeps its gateway, because a change of route can reorder its concurrent calls.
-        const needsGateway = leadersOf(response).length > 1 || connection.view === 'gateway'
+        const needsGateway = leaders.length > 1 || connection.view === 'gateway'
         connection.view = needsGateway && mayBePlainProducer(connection) && this.forwarder.isAvailable ? 'gateway' : 'real'
-        return connection.view === 'real' ? response : this.withGateway(request, response, connection)
+        return connection.view === 'real' ? response : this.withGateway(request, response, leaders, connection)
       })
     }
   }
@@ -93,6 +94,7 @@ export class KafkajsGateway implements ClientWorkaround {
   private withGateway(
     request: RequestOf<'metadata'>,
     response: ResponseDraftOf<'metadata'>,
+    leaders: readonly NodeId[],
     connection: KafkajsConnection,
   ): ResponseDraftOf<'metadata'> {
     const { config, links } = this.context
@@ -100,7 +102,7 @@ export class KafkajsGateway implements ClientWorkaround {
     const choice = chooseGateway({
       self: config.nodeId,
       unfenced: response.brokers.map((it) => it.nodeId),
-      leaders: leadersOf(response),
+      leaders,
       unreachable: links.unreachable.map((it) => it.id),
       isStarting,
       isRepeated: this.clients.onGatewayRequest(request, connection),
