@@ -7,6 +7,7 @@
 //  3. No move starts after one was seen cancelled.
 //  4. Any request may fail: `follow` can be called again, and continues.
 //  5. A drain adds moves until its brokers are empty. Unless it is cancelled, it never ends normally with a replica left.
+//     A detached drain cannot add moves later, so it starts with the brokers' maintenance.
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
 import { added, type Move } from '../../controller/state/balancer/planner.ts'
@@ -16,7 +17,7 @@ import { AdminError, hasCode, isBrokerUnavailable } from '../../network/client/a
 import { describeCluster } from '../cluster.ts'
 import { type ClusterState, isUp } from '../health/cluster-state.ts'
 import { describeTopics, nameOf } from '../topics.ts'
-import { type Drain, nextDrainMoves } from './drain-replicas.ts'
+import { type Drain, nextDrainMoves, prepareDetachedDrain } from './drain-replicas.ts'
 import { isSameSet, targetOf } from './plan-file.ts'
 import { electPreferredLeaders, listReassignments, reassign, type Reassignment } from './reassignments.ts'
 import { measureMoves, metadataDelayMs, watchReassignments } from './rebalance.ts'
@@ -88,19 +89,18 @@ export class Mover {
 
   /** Starts the first wave. If the controller refuses a move, the rest of the wave continues. */
   async start(client: AdminClient, state: ClusterState): Promise<void> {
-    const { bytesPerSecond } = this.options
+    const { bytesPerSecond, detach = false, drain } = this.options
+    if (detach && drain !== undefined) this.add(await prepareDetachedDrain(client, drain, this.moves))
     const running = state.brokers.filter(isUp).map((it) => it.id)
     this.bytesPerSecond = bytesPerSecond
+    const planned = this.pending.length
     const wave = this.nextWave(this.pending, new Map(state.partitions.map((it) => [nameOf(it), it])), running)
     try {
       if (bytesPerSecond !== undefined) await this.setRate(client, state, bytesPerSecond, wave)
       const errors = await this.startWave(client, wave)
       const [first] = errors.values()
       if (first !== undefined)
-        throw new AdminError(
-          first.code,
-          `${first.message} ${wave.length - errors.size} of ${this.options.fresh.length} moves have started.`,
-        )
+        throw new AdminError(first.code, `${first.message} ${wave.length - errors.size} of ${planned} moves have started.`)
     } catch (error) {
       // The first error is the one to report, and the next command removes what is left.
       await maybeReleaseThrottles(client, this.entries).catch(() => {})
@@ -138,12 +138,16 @@ export class Mover {
       if (drain === undefined || finished.notMoved.length > 0) return finished
       const moves = await nextDrainMoves(client, drain, this.drainRounds, () => onProgress(finished))
       if (moves.length === 0) return finished
-      const names = new Set(moves.map(nameOf))
       this.drainRounds += 1
-      this.moves = [...this.moves.filter((it) => !names.has(nameOf(it))), ...moves]
-      this.pending = moves
-      for (const it of moves) this.bytesByName.set(nameOf(it), it.bytes)
+      this.add(moves)
     }
+  }
+
+  private add(moves: readonly Move[]): void {
+    const names = new Set(moves.map(nameOf))
+    this.moves = [...this.moves.filter((it) => !names.has(nameOf(it))), ...moves]
+    this.pending = [...this.pending, ...moves]
+    for (const it of moves) this.bytesByName.set(nameOf(it), it.bytes)
   }
 
   private async finishMoves(client: AdminClient, onProgress: (progress: Progress) => void): Promise<Finished> {

@@ -115,18 +115,19 @@ export async function runMoves(
   }
   const { throttle: bytesPerSecond, detach, drain } = flags
   const finished = await runMover(context, current, new Mover({ fresh: moves, ongoing, bytesPerSecond, detach, drain }), flags)
-  if (finished === null && drain !== undefined)
-    context.note('Topics that are created meanwhile keep their replicas. To finish the drain, run this command without --detach.')
-  if (finished !== null && drain !== undefined) await noteMaintenance(context, drain.exclude)
+  if (drain !== undefined) await noteDrain(context, drain.exclude, finished !== null)
   return finished
 }
 
-/** A drain starts the maintenance of a broker that keeps getting new replicas. */
-async function noteMaintenance(context: Context, ids: readonly NodeId[]): Promise<void> {
+/** Maintenance does not stop an explicit assignment, or a topic that needs every broker, so a detached drain promises no result. */
+async function noteDrain(context: Context, ids: readonly NodeId[], isFinished: boolean): Promise<void> {
   const { brokers } = await readClusterState(context.client)
-  for (const { id, inMaintenance } of brokers)
-    if (ids.includes(id) && inMaintenance === true)
+  for (const { id, inMaintenance } of brokers.filter((it) => ids.includes(it.id))) {
+    if (inMaintenance === true)
       context.note(`New topics avoid broker ${id} until "${context.commandLine('node undrain', id)}" ends its maintenance.`)
+    else if (!isFinished) context.note(`New partitions can still be placed on broker ${id}, because it is not in maintenance.`)
+  }
+  if (!isFinished) context.note('The drain is not finished. To wait for it and move any replica that is left, repeat it without --detach.')
 }
 
 async function runMover(context: Context, state: ClusterState, mover: Mover, { detach = false }: MoveFlags): Promise<Finished | null> {

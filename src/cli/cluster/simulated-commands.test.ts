@@ -4,6 +4,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { drainBroker, readDrainState } from '../../admin/drain.ts'
@@ -57,6 +58,18 @@ async function rows(world: ClusterWorld): Promise<string[][]> {
   const lines = (await listNodes(world, 'table')).trimEnd().split('\n')
   return lines.slice(1).map((it) => it.split(/ {2,}/))
 }
+
+test('a detached drain of replicas names the maintenance, and does not call the broker empty', async () => {
+  const world = await start(3, {})
+  const topics = [{ name: 't', numPartitions: 3, replicationFactor: 2, assignments: [], configs: [] }]
+  await ask(world, 1, apis.createTopics, { topics, timeoutMs: 5000 })
+  await world.clock.advance(100)
+  const { context, stderr } = open(world)
+  await world.run(drain(Object.assign(context, { newClient: () => world.admin() }), 3, { replicas: true, detach: true }))
+  const notes = await text(stderr.end())
+  assert.match(notes, /New topics avoid broker 3 until "odradek node undrain 3.*\nThe drain is not finished/)
+  assert.doesNotMatch(notes, /has no replicas/)
+})
 
 test('node list shows dedicated controllers, and its JSON has them only on request', async () => {
   const world = await start(5, separateRoles)

@@ -15,8 +15,8 @@ import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
 const drain = { exclude: [3], onlyExcluded: true }
 
-/** Starts to move the only partition off broker 3. */
-async function startDrain(bytesPerSecond = 8000) {
+/** Starts to move the only partition off broker 3. With `detach`, the topic `unplanned` is placed there after the plan. */
+async function startDrain(bytesPerSecond = 8000, { detach = false } = {}) {
   const world = new ClusterWorld(3, 1, { 'min.insync.replicas': '1', 'replica.fetch.max.bytes': '6000' })
   await world.startAll()
   const create = async (name: string, brokerIds: readonly number[]) => {
@@ -30,7 +30,8 @@ async function startDrain(bytesPerSecond = 8000) {
   const run = <T>(work: Promise<T>): Promise<T> => world.run(work, 120_000)
   const state = () => run(readClusterState(admin))
   const before = await state()
-  const mover = new Mover({ fresh: planFor(before, drain).moves, bytesPerSecond, drain })
+  const mover = new Mover({ fresh: planFor(before, drain).moves, bytesPerSecond, drain, detach })
+  if (detach) await create('unplanned', [3, 1])
   await run(mover.start(admin, before))
   return {
     admin,
@@ -66,6 +67,15 @@ test('a broker that keeps getting replicas goes into maintenance, and stays empt
   await run(createNext())
   assert.deepEqual(await left(), [])
   assert.equal((await state()).brokers.find((it) => it.id === 3)?.inMaintenance, true)
+})
+
+test('a detached drain leaves the broker empty, although topics are created before and during its moves', async () => {
+  const { admin, run, left } = await startDrain(8000, { detach: true })
+  assert.ok((await left()).includes('t'))
+  const topics = [{ name: 'late', numPartitions: 3, replicationFactor: 2, assignments: [], configs: [] }]
+  assert.equal((await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5000 }))).topics[0]?.errorCode, 0)
+  await run(admin.sleep(30_000))
+  assert.deepEqual(await left(), [])
 })
 
 test('a drain fails with the partitions that cannot move', async () => {
