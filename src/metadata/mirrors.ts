@@ -58,6 +58,7 @@ export type MirrorProblem =
   | 'queue-incomplete'
   | 'offsets-skipped'
   | 'records-missing'
+  | 'fence-unsupported'
   | 'source-error'
   | 'local-error'
   | 'waiting'

@@ -18,13 +18,13 @@ const silentMs: Millis = 1_000
 export async function awaitMirrors(
   client: AdminClient,
   options: WaitOptions & DescribeOptions,
-  obstaclesOf: (mirrors: MirrorsDescription) => readonly string[],
+  obstaclesOf: (mirrors: MirrorsDescription) => readonly string[] | Promise<readonly string[]>,
 ): Promise<MirrorsDescription> {
   const { clock } = client.ports
   const startedAt = clock.mono()
   for (let polls = 0; ; polls += 1) {
     const mirrors = await describeMirrors(client, options)
-    const [first, ...others] = obstaclesOf(mirrors)
+    const [first, ...others] = await obstaclesOf(mirrors)
     if (first === undefined) return mirrors
     const text = others.length === 0 ? first : `${first} (${others.length} more)`
     const waitedMs = clock.mono() - startedAt

@@ -6,6 +6,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { describeCluster } from '../cluster.ts'
+import { abortOpenTransactions } from './abort-transactions.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { describeMirrors, type MirrorTopic, selectLink } from './describe-mirrors.ts'
 import { findDivergence, type TopicDivergence } from './divergence.ts'
@@ -145,9 +146,10 @@ async function truncate(
   options: TruncationOptions,
 ): Promise<SetAsideTopic[]> {
   const { link } = plan
-  const local = await awaitMirrors(client, { ...options, topics: plan.topics.map((it) => it.name) }, (all) =>
-    all.topics.flatMap((it) => unfinishedWrites(it, state)),
-  )
+  const local = await awaitMirrors(client, { ...options, topics: plan.topics.map((it) => it.name) }, async (all) => {
+    if (state === 'fenced') await abortOpenTransactions(client, all.topics)
+    return all.topics.flatMap((it) => unfinishedWrites(it, state))
+  })
   const diverged = await findDivergence(client, link, local.topics)
   await options.onCompared?.(diverged)
   const results: SetAsideTopic[] = []

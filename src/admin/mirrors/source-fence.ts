@@ -6,8 +6,8 @@ import { describeMirrors, type LinkDescription, type MirrorTopic, selectLink } f
 import { awaitViews } from './links.ts'
 import { alterMirror } from './requests.ts'
 
-/** `pending`: the link tries until it succeeds. `skipped`: the source may accept writes. */
-export type SourceFence = 'fenced' | 'pending' | 'skipped'
+/** `pending`: the link has yet to reach the source, or to get the right. `unsupported`: the source runs Kafka. `skipped`: none was asked for. */
+export type SourceFence = 'fenced' | 'pending' | 'unsupported' | 'skipped'
 
 /** A reachable source is fenced much sooner. The topics already accept writes, but a script waits with its next step. */
 const fenceWaitMs: Millis = 3_000
@@ -32,9 +32,18 @@ export async function requestFence(client: AdminClient, link: LinkDescription, f
     await awaitViews(client, (view) => view.links.some((it) => it.name === link.name && it.fencesSource === fences))
 }
 
-/** Returns early if the link has met a problem, such as an unreachable source. */
+/** Returns early if the whole link has met a problem, such as an unreachable source. */
 export async function awaitFence(client: AdminClient, name: string): Promise<SourceFence> {
   const read = async () => selectLink(await describeMirrors(client), name).link
-  const link = await client.retrying({ timeoutMs: fenceWaitMs }, read, (it) => it.fencesSource && it.problems.length === 0)
-  return link.fencesSource ? 'pending' : 'fenced'
+  const link = await client.retrying({ timeoutMs: fenceWaitMs }, read, (it) => it.fencesSource && !it.problems.some(isOfLink))
+  return link.fencesSource ? unsetFence(link) : 'fenced'
+}
+
+/** The state of a fence that was requested, and is not set. */
+export function unsetFence({ problems }: Pick<LinkDescription, 'problems'>): 'pending' | 'unsupported' {
+  return problems.some((it) => it.problem === 'fence-unsupported') ? 'unsupported' : 'pending'
+}
+
+function isOfLink({ topic, group }: LinkDescription['problems'][number]): boolean {
+  return topic === '' && group === ''
 }

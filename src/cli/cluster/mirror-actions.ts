@@ -138,7 +138,8 @@ export async function failover(context: Context, name: string, flags: MirrorFlag
   const { fenceSource: fencesSource = true } = flags
   if (link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
     context.note(`The source responded ${seconds(link.contactAgeMs)} s ago. While it runs, "mirror promote" switches without a loss.`)
-  const fenceEffect = fencesSource && flags.topic === undefined ? ", and the source's topics will become read-only" : ''
+  const fenceEffect =
+    fencesSource && flags.topic === undefined ? ", and the source's topics will become read-only unless it runs Kafka" : ''
   const checkLosses = async (): Promise<void> => {
     // A failover is urgent, and each read waits for the brokers that are down.
     if (flags.allowLoss !== undefined) checkSubjects(context, await switchOver.failoverLossSubjects(context.client, name, flags.topic))

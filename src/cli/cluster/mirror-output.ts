@@ -1,6 +1,7 @@
 import type { LinkDescription, MirrorTopic } from '../../admin/mirrors/describe-mirrors.ts'
 import type { TopicDivergence } from '../../admin/mirrors/divergence.ts'
 import { offsetHeader, type SetAsideTopic } from '../../admin/mirrors/set-aside.ts'
+import { unsetFence } from '../../admin/mirrors/source-fence.ts'
 import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Finding } from '../../metadata/promotions.ts'
@@ -10,6 +11,7 @@ import { type Cell, counted, formatBytes, table } from './output.ts'
 
 const consumeCommandsMax = 10
 const findingsPerKindMax = 10
+const unsetFenceTexts = { pending: 'pending until the source is reachable', unsupported: 'impossible, because the source runs Kafka' }
 
 export function seconds(ms: Millis | null): string | null {
   return ms === null ? null : (ms / 1000).toFixed(1)
@@ -31,7 +33,7 @@ export function linkLines(link: LinkDescription, topics: readonly MirrorTopic[])
     ['State', link.state],
     ['Source', `${link.bootstrapServers.join()} (cluster ${link.sourceClusterId})`],
     ...(link.redirects ? [['Redirect', 'the source sends its clients to this cluster']] : []),
-    ...(link.fencesSource ? [['Fence', 'pending until the source is reachable']] : []),
+    ...(link.fencesSource ? [['Fence', unsetFenceTexts[unsetFence(link)]]] : []),
     ['Credentials', link.credentials || null],
     ['Topics', link.topics],
     ['Excluded topics', link.excludedTopics],
@@ -78,7 +80,12 @@ export function findingLines(findings: readonly Finding[]): string[] {
 
 const fenceTexts: Readonly<Record<FailoverReport['sourceFence'], string>> = {
   fenced: "The source's topics are read-only.",
-  pending: 'The source is not fenced yet, so block its clients. The link keeps trying, and "mirror describe" shows the result.',
+  pending:
+    'The source is not fenced yet, so block its clients. The link fences an Odradek source when it reaches it, but can never fence Kafka. ' +
+    '"mirror describe" shows the result.',
+  unsupported:
+    'The source runs Kafka, which cannot be fenced, so it still accepts writes. Stop its producers, or block their access. ' +
+    'Then run "mirror delete", which keeps the topics.',
   skipped: 'The source is not fenced, so clients can write to both sites.',
 }
 
@@ -119,7 +126,9 @@ export function failoverLines(
     `    ${context.commandLine('group reset', 'GROUP', '--topic', 'TOPIC', '--to', 'start')}`,
     '  A running consumer that uses assign() without leader epochs, such as librdkafka 2.0:',
     `    ${context.commandLine('group reset', 'GROUP', '--to-switch')}`,
-    'When an Odradek source returns, run "odradek mirror failback" on it to recover the missing records.',
+    sourceFence === 'unsupported'
+      ? 'There is no failback to Kafka. To recover the missing records, read them there from the offsets above.'
+      : 'When an Odradek source returns, run "odradek mirror failback" on it to recover the missing records.',
   ]
 }
 

@@ -329,6 +329,24 @@ test('a failover aborts the open transactions of the source', async () => {
   await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
 })
 
+test('a failback after a drill aborts the open transactions of the old source, instead of waiting for them', async () => {
+  const { east, west, link } = await twoSites()
+  await link()
+  const producer = await start(east, 'one')
+  await expect(producer.write(0, 'part'))
+  await west.run(failover(west.admin(), 'east', { fencesSource: false }))
+  const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+  await east.run(failback(east.admin(), plan, { waitMs: 10_000 }))
+  await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
+})
+
+test('a failover reports that a source which runs Kafka cannot be fenced', async () => {
+  const { west, link } = await twoSites({ east: { wrapHandlers: ({ describeMirrors: _missing, ...others }) => others } })
+  await link()
+  const report = await west.run(failover(west.admin(), 'east'))
+  assert.equal(report.sourceFence, 'unsupported')
+})
+
 test('a producer that returns before the link has copied its id cannot commit a part of its transaction', async () => {
   const { east, west, link, linkBack } = await twoSites()
   await link()

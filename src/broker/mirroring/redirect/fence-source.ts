@@ -15,8 +15,8 @@ export async function fenceSource(round: SourceRound): Promise<LinkProblem[]> {
     return [
       {
         topic: '',
-        problem: 'source-error',
-        detail: 'The old source is running, and cannot be fenced. Stop its producers, and delete the link.',
+        problem: 'fence-unsupported',
+        detail: 'The old source runs Kafka, which cannot be fenced. Stop its producers, and delete the link.',
       },
     ]
   const outdated = round.topics.filter((topic) => {
