@@ -30,6 +30,9 @@ export const logEndsField = new PrivateField('LogEnds', {
     isDamaged: bool('0+', { default: false, tag: 0 }),
     /** The broker's `min.insync.replicas` for the topic. */
     minIsr: int32('0+', { default: -1, tag: 1 }),
+    /** The leader epoch of the records before those of `lastEpoch`, and where they end. The epoch is -1 if there is no such record. */
+    previousEpoch: int32('0+', { default: -1, tag: 2 }),
+    previousEndOffset: int64('0+', { default: -1, tag: 3 }),
   }),
 })
 export type LogEnd = Message<typeof logEndsField.schema>['logs'][number]

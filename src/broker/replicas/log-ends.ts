@@ -39,6 +39,8 @@ export function logEnds(
     const startOffset = deleteBelow > 0 ? replica.confirmLogStart() : logStartOffset
     // A log that retention has emptied keeps the epoch of its start offset.
     const lastEpoch = endOffset === 0 ? NO_EPOCH : replica.log.epochForOffset(Math.max(logStartOffset, endOffset - 1))
+    const previousEndOffset = replica.log.endOffsetForEpoch(lastEpoch - 1).endOffset
+    const previousEpoch = replica.log.epochForOffset(previousEndOffset - 1)
     const isDamaged = isCorrupt || refetched.has(replica.name)
     const minIsr = settings.minIsrOf(replica.topic, state)
     return {
@@ -48,6 +50,8 @@ export function logEnds(
       startOffset,
       endOffset,
       lastEpoch,
+      previousEpoch,
+      previousEndOffset,
       highestEpoch,
       isDamaged,
       minIsr,

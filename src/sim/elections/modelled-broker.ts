@@ -116,6 +116,17 @@ export class ModelledBroker {
     const { startOffset, endOffset, lastEpoch, isDamaged } = log
     const { partitionEpoch } = state
     const { minIsr } = this.options
-    return { topicId, partition, partitionEpoch, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged, minIsr }
+    return {
+      topicId,
+      partition,
+      partitionEpoch,
+      startOffset,
+      endOffset,
+      lastEpoch,
+      ...log.previous,
+      highestEpoch: lastEpoch,
+      isDamaged,
+      minIsr,
+    }
   }
 }

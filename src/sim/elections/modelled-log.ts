@@ -29,6 +29,13 @@ export class ModelledLog {
     return this.endOffset > this.firstOffset ? (this.records.at(-1)?.epoch ?? NO_EPOCH) : NO_EPOCH
   }
 
+  /** The epoch before the last one, and where it ends. */
+  get previous(): { readonly previousEpoch: Epoch; readonly previousEndOffset: Offset } {
+    const { lastEpoch, records } = this
+    const at = records.findLastIndex((it, offset) => offset >= Math.max(this.firstOffset, this.startOffset) && it.epoch < lastEpoch)
+    return { previousEpoch: records[at]?.epoch ?? NO_EPOCH, previousEndOffset: at + 1 }
+  }
+
   get hasHiddenFault(): boolean {
     return this.hasLostTail || this.hasRaisedEpoch
   }

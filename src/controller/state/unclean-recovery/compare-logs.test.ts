@@ -126,9 +126,9 @@ function listOf(replica: Replica, fault: Fault, { isr, wasInSync }: History, ran
 
 function factsOf({ leaderEpoch, lossyEpoch }: History, survivors: readonly Survivor[]): ComparisonFacts {
   const ids = (isWanted: (it: Survivor) => boolean): number[] => survivors.filter(isWanted).map((it) => it.id)
-  const logs = survivors.filter(hasReported).map(({ id, log: { startOffset, endOffset, lastEpoch }, fault }) => {
+  const logs = survivors.filter(hasReported).map(({ id, log: { startOffset, endOffset, lastEpoch, previous }, fault }) => {
     const minIsr = fault === 'lower min ISR' ? 1 : 2
-    return { broker: id, startOffset, endOffset, lastEpoch, highestEpoch: lastEpoch, isDamaged: fault === 'damaged', minIsr }
+    return { broker: id, startOffset, endOffset, lastEpoch, ...previous, highestEpoch: lastEpoch, isDamaged: fault === 'damaged', minIsr }
   })
   return {
     replicas: ids(() => true),
@@ -213,7 +213,7 @@ test('no reports break the assertions, however inconsistent', () => {
   for (let round = 0; round < 10_000; round += 1) {
     const logs = some().map((broker) => {
       const offsets = { startOffset: number(), endOffset: number(), lastEpoch: number(), highestEpoch: number() }
-      return { broker, ...offsets, isDamaged: random.chance(0.2), minIsr: random.pick([-1, 0, 2, 2, 9]) }
+      return { broker, ...offsets, ...after(number(), number()), isDamaged: random.chance(0.2), minIsr: random.pick([-1, 0, 2, 2, 9]) }
     })
     const lastIsr = { complete: some(), presumed: some(), isInDoubt: false }
     const lists = { withoutDirectory: random.chance(0.2) ? some() : [], finished: some() }
@@ -224,7 +224,14 @@ test('no reports break the assertions, however inconsistent', () => {
 
 type Logs = Readonly<Record<number, Partial<ReplicaLog>>>
 
-const at = (lastEpoch: number, endOffset: number, startOffset = 0) => ({ lastEpoch, highestEpoch: lastEpoch, endOffset, startOffset })
+const after = (previousEpoch: number, previousEndOffset: number) => ({ previousEpoch, previousEndOffset })
+const at = (lastEpoch: number, endOffset: number, startOffset = 0) => ({
+  lastEpoch,
+  highestEpoch: lastEpoch,
+  endOffset,
+  startOffset,
+  ...after(-1, -1),
+})
 const listed = (complete: number[], presumed: number[] = []) => ({ lastIsr: { complete, presumed, isInDoubt: false } })
 const notDurable = { ...listed([]), tracksLastIsr: false }
 const damaged = { isDamaged: true }
@@ -256,7 +263,17 @@ const cases: readonly (readonly [string, Logs, string, Partial<ComparisonFacts>?
     { 1: {}, 2: {}, 3: at(6, 12) },
     '1 log-passed-over 0',
   ],
-  ['they also beat two logs that share that epoch', { 1: {}, 2: {}, 3: at(6, 12), 4: at(6, 12), 5: {} }, '1 log-passed-over 0', five],
+  ['a later epoch wins if its log has all their records', { 1: {}, 2: {}, 3: { ...at(6, 12), ...after(5, 9) } }, '3 all-compared 0'],
+  ['one complete log proves such a log too', { 1: {}, 2: at(4, 3), 3: { ...at(6, 12), ...after(5, 10) } }, '3 all-compared 0', listed([1])],
+  ['it loses if it lacks a record of one of them', { 1: {}, 2: at(5, 8), 3: { ...at(6, 12), ...after(5, 8) } }, '1 log-passed-over 0'],
+  ['or if it continues another epoch', { 1: {}, 2: {}, 3: { ...at(6, 12), ...after(4, 9) } }, '1 log-passed-over 0'],
+  ['or if it is damaged', { 1: {}, 2: {}, 3: { ...at(6, 12), ...after(5, 9), ...damaged } }, '1 log-passed-over 0'],
+  [
+    'two complete logs also beat two logs that share that epoch',
+    { 1: {}, 2: {}, 3: at(6, 12), 4: at(6, 12), 5: {} },
+    '1 log-passed-over 0',
+    five,
+  ],
   ['they beat such a leader if it is presumed to be in sync', { 1: {}, 2: {}, 3: at(6, 9) }, '1 log-passed-over 0', listed([1, 2], [3])],
   ['they beat an empty log from before a lossy election', { 1: {}, 2: {}, 3: at(-1, 20, 20) }, '1 log-passed-over 0', { lossyEpoch: 4 }],
   ['they do so even if one of them has lost all records', { 1: at(-1, 0), 2: {}, 3: at(-1, 20, 20) }, '2 log-passed-over 0'],
@@ -342,6 +359,12 @@ test('the assertions refuse a wrong winner, verdict or start offset', () => {
   assert.throws(elect({ 1: {} }, { startOffset: 10 }), /deletes only records/)
   assert.throws(elect({ 1: {} }, { verdict: 'complete' }), /compares all logs/)
   assert.throws(elect({ 1: {}, 3: damaged }), /damaged log/)
-  for (const logs of [{ 3: {} }, { 1: damaged, 3: {} }, { 1: {}, 3: at(5, 8) }, { 1: at(0, 9), 3: at(6, 12) }])
+  for (const logs of [
+    { 3: {} },
+    { 1: damaged, 3: {} },
+    { 1: {}, 3: at(5, 8) },
+    { 1: at(0, 9), 3: at(6, 12) },
+    { 1: {}, 3: { ...at(6, 12), ...after(5, 8) } },
+  ])
     assert.throws(elect(logs), /continues a complete log/)
 })

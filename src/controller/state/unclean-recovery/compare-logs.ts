@@ -4,7 +4,7 @@
 // through any number of power losses, absent brokers, replaced disks and reported corruption. It also holds if one disk hides its damage:
 //
 //  - Its tail is lost, and another intact log has the records.
-//  - A flipped bit has raised its last epoch, which no CRC covers, to a value that no other log ends with.
+//  - A flipped bit has raised its last epoch, which no CRC covers, to a value that no other log has.
 //  - Both have happened, and two other intact logs have the records, one of them complete.
 //
 // Beyond these faults, a loss may go unreported. For example, a log that has lost its oldest records looks as if they were deleted.
@@ -13,7 +13,7 @@
 // that the replica had every committed record. The rule has three steps:
 //
 //  1. Rank the logs: those that reach every log start offset, then by last epoch, then by length.
-//  2. Drop each log that two others outvote: it is shorter and alone in its last epoch, or no complete log confirms that epoch.
+//  2. Drop each log that two others outvote: it is shorter and alone in its last epoch, or it may have diverged from the complete logs.
 //  3. Without a complete log, the first one wins. Otherwise the first intact one does, unless a higher one is longer and undamaged.
 //
 // `Situation` gives the verdict. `election-timing.ts` decides whether to act on it, or to wait for more logs.
@@ -28,6 +28,9 @@ export interface ReplicaLog {
   readonly endOffset: Offset
   /** The leader epoch of the last record; -1 if the log knows none. */
   readonly lastEpoch: Epoch
+  /** The leader epoch of the records before those of `lastEpoch`, and where they end. The epoch is -1 if the log does not report it. */
+  readonly previousEpoch: Epoch
+  readonly previousEndOffset: Offset
   /** The highest leader epoch that the log knows. It may have no records. */
   readonly highestEpoch: Epoch
   /** The broker has found corruption. */
@@ -76,7 +79,7 @@ export type Situation =
   | 'outdated-metadata'
   /** The previous election was lossy, and its leader has not recovered. */
   | 'still-recovering'
-  /** The winner ends in another epoch than the only complete log. Either that log has lost its tail, or the winner has diverged. */
+  /** The winner does not continue the only complete log. Either that log has lost its tail, or the winner has diverged. */
   | 'unproven-epoch'
   /** No second log confirms the best intact one, and a replica that could do so may still report. */
   | 'unconfirmed'
@@ -201,14 +204,20 @@ function isOutvoted(log: ReplicaLog, ranking: Ranking, facts: ComparisonFacts): 
 
 /**
  * Whether the log may have diverged from the committed records. A later epoch does not exclude that: the next leader can commit records of
- * earlier epochs without writing one of its own (figure 8 of the Raft paper). Only a complete log with the same last epoch does.
+ * earlier epochs without writing one of its own (figure 8 of the Raft paper). A complete log with the same last epoch does. So
+ * does a log that has all the records of the intact ones.
  */
 function hasUnprovenEpoch(log: ReplicaLog, { intact, complete }: Ranking): boolean {
   if (complete.includes(log)) return false
   // A log without an epoch is empty, so it neither confirms nor contradicts another.
   const withEpoch = intact.filter((it) => it.lastEpoch >= 0)
   if (withEpoch.some((it) => complete.includes(it) && it.lastEpoch === log.lastEpoch)) return false
-  return withEpoch.some((it) => it.lastEpoch !== log.lastEpoch)
+  return withEpoch.some((it) => it.lastEpoch !== log.lastEpoch && !endsInPreviousEpoch(it, log))
+}
+
+/** Two logs with the same epoch at an offset have the same records up to it, so `log` then has all records of `shorter`. */
+function endsInPreviousEpoch(shorter: ReplicaLog, log: ReplicaLog): boolean {
+  return shorter.lastEpoch === log.previousEpoch && shorter.endOffset <= log.previousEndOffset
 }
 
 /** The longer logs, if no other log ends with the same epoch. A flipped bit may then have raised the epoch of a log that is behind. */
@@ -268,7 +277,8 @@ export function assertPromise({ best, verdict, startOffset }: Comparison, facts:
   const complete = facts.logs.filter((it) => facts.lastIsr.complete.includes(it.broker) && isIntact(it, facts))
   const isContinued = ({ lastEpoch, endOffset }: ReplicaLog): boolean => {
     if (lastEpoch < 0) return true
-    return lastEpoch === best.lastEpoch && endOffset <= best.endOffset
+    if (lastEpoch === best.lastEpoch) return endOffset <= best.endOffset
+    return lastEpoch === best.previousEpoch && endOffset <= best.previousEndOffset
   }
   assert(complete.some(isContinued), 'a winner without loss continues a complete log')
   assert(!best.isDamaged, 'a damaged log never wins without loss')

@@ -25,7 +25,17 @@ function factsOf(world: World, now: number): TimingFacts {
   const finished = now >= 5_000 ? reporters : []
   const comparison = compareLogs({
     replicas: brokers(...fates),
-    logs: reported.map((broker) => ({ broker, startOffset: 0, endOffset: 9, lastEpoch: 0, highestEpoch: 0, isDamaged: false, minIsr: 2 })),
+    logs: reported.map((broker) => ({
+      broker,
+      startOffset: 0,
+      endOffset: 9,
+      lastEpoch: 0,
+      previousEpoch: -1,
+      previousEndOffset: 0,
+      highestEpoch: 0,
+      isDamaged: false,
+      minIsr: 2,
+    })),
     lastIsr: { complete: world.isDurable ? inSync : [], presumed: [], isInDoubt: false },
     tracksLastIsr: world.isDurable,
     leaderEpoch: 1,

@@ -9,7 +9,13 @@ import { logsPerHeartbeatMax } from './unclean-recovery.ts'
 /** By broker. Null: the broker sends heartbeats, but no report. */
 type Logs = Readonly<Record<number, Partial<LogEnd> | null>>
 
-const at = (lastEpoch: number, endOffset: number) => ({ lastEpoch, highestEpoch: lastEpoch, endOffset })
+const at = (lastEpoch: number, endOffset: number) => ({
+  lastEpoch,
+  highestEpoch: lastEpoch,
+  endOffset,
+  previousEpoch: -1,
+  previousEndOffset: 0,
+})
 const secondIsLongest: Logs = { 1: at(0, 5), 2: at(0, 9), 3: at(0, 7) }
 
 function restart(controller: TestController, id: number, dirs = [directory(id)]): void {
