@@ -16,6 +16,8 @@ export interface Contact {
   readonly agoMs: Millis
   /** Set if the evidence is another broker's. */
   readonly observer?: NodeId
+  /** The observer wrote the fencing as the active controller, and could not commit it. It took effect with the next election. */
+  readonly wasUncommitted?: true
 }
 
 export interface BrokerTransition {

@@ -137,3 +137,32 @@ test('a broker that restarts from a snapshot shows the failover before that snap
   const [restarted, observed] = [await only(other), await only(witness)]
   assert.deepEqual([figures(restarted), logged(restarted)], [figures(observed), logged(observed)])
 })
+
+for (const [survivor, returnGapMs] of [
+  ['controller', 0],
+  ['controller', 1_000],
+  ['witness', 0],
+  ['witness', 1_000],
+] as const)
+  test(`the loss of two nodes is a lost quorum if the ${survivor} survives, and they return ${returnGapMs} ms apart`, async () => {
+    const { world, pass, incidents, ...roles } = await cluster('kraft')
+    const victims = ids.filter((id) => id !== roles[survivor])
+    for (const id of victims) world.kill(id)
+    await pass(8_000)
+    for (const id of victims) {
+      world.start(id)
+      await pass(returnGapMs + 1)
+    }
+    await world.untilAllServe()
+    await pass(2_000)
+    for (const id of ids) {
+      const [incident, ...others] = await incidents(id)
+      assert.deepEqual(
+        others.map((it) => it.summary),
+        [],
+      )
+      assert.ok(incident !== undefined && incident.endedAt !== null)
+      const [withoutQuorum, withoutLeader] = [incident.withoutQuorum?.ms ?? 0, incident.withoutLeader.ms ?? 0]
+      assert.ok(8_000 <= withoutQuorum && withoutQuorum <= withoutLeader && withoutLeader < 11_000, `${withoutQuorum}, ${withoutLeader}`)
+    }
+  })

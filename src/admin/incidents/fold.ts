@@ -34,8 +34,10 @@ const partitionEvents: readonly PartitionEvent[] = [
  *    the latest open one.
  * 2. An incident tracks its brokers that are down or degraded, its partitions without a leader and its replicas outside the ISR. A recovery
  *    goes to the incident that tracks it. A replica that is reassigned away, a deleted topic and an unregistered broker count as recovered.
- * 3. An incident ends when it tracks nothing. A controller election thus ends at once, but the fencing of the old controller's broker reopens it.
- * 4. Time never goes back, although the clocks of successive controllers may differ.
+ * 3. An incident ends when it tracks nothing. A controller election thus ends at once, but the fencing of the old controller's broker reopens it,
+ *    and so does that of a broker whose failure had to wait for a quorum.
+ * 4. The changes that a controller could not commit count from the next election.
+ * 5. Time never goes back, although the clocks of successive controllers may differ.
  */
 export class IncidentFold {
   private readonly isVisible: (topic: string) => boolean
@@ -43,6 +45,7 @@ export class IncidentFold {
   private now: Timestamp = 0
   /** The latest controller elections, oldest first. An election may precede the incident that it belongs to. */
   private readonly electionTimes: Timestamp[] = []
+  private readonly uncommitted: ChangeEntry[] = []
   /** The incidents that the current entry has changed, with its partition events. */
   private touched = new Map<IncidentState, Map<PartitionEvent, PartitionTransition[]>>()
 
@@ -52,6 +55,18 @@ export class IncidentFold {
   }
 
   apply(entry: ChangeEntry): void {
+    const isUncommitted = this.uncommitted.length > 0 || entry.brokers.some((it) => it.contact?.wasUncommitted)
+    if (isUncommitted && entry.controller === null && !entry.isFromSnapshot) return void this.uncommitted.push(entry)
+    this.applyCommitted(entry)
+    for (const it of this.uncommitted.splice(0)) this.applyCommitted(delayedTo(this.now, it))
+  }
+
+  /** Newest first. */
+  incidents(now: Timestamp): readonly Incident[] {
+    return this.states.map((state) => incidentOf(state, Math.max(now, this.now))).reverse()
+  }
+
+  private applyCommitted(entry: ChangeEntry): void {
     this.now = Math.max(this.now, entry.at)
     this.touched = new Map()
     const open = this.states.filter((it) => it.endedAt === null)
@@ -70,11 +85,6 @@ export class IncidentFold {
     for (const [state, changes] of this.touched) this.finish(state, entry, changes)
   }
 
-  /** Newest first. */
-  incidents(now: Timestamp): readonly Incident[] {
-    return this.states.map((state) => incidentOf(state, Math.max(now, this.now))).reverse()
-  }
-
   private onBroker(entry: ChangeEntry, { id, type, contact }: BrokerTransition): void {
     let state = this.states.find((it) => it.down.has(id))
     if (type === 'excluded') {
@@ -84,8 +94,9 @@ export class IncidentFold {
     }
     const isOutage = type === 'fenced' || type === 'replaced' || type === 'controlledShutdown'
     if (isOutage && state === undefined) {
-      state = this.current(entry, id)
-      this.onOutage(state, { id, isControlled: type === 'controlledShutdown', at: this.now, contact, isBack: false })
+      const started = { id, isControlled: type === 'controlledShutdown', at: this.now, contact, isBack: false }
+      state = this.current(entry, started)
+      this.onOutage(state, started)
     }
     const outage = state?.down.get(id)
     if (state === undefined || outage === undefined) return
@@ -204,9 +215,9 @@ export class IncidentFold {
   }
 
   /** The incident that a new failure or election belongs to (rules 1 and 3). */
-  private current(entry: ChangeEntry, failedBroker?: NodeId): IncidentState {
+  private current(entry: ChangeEntry, outage?: Outage): IncidentState {
     const latest = this.states.at(-1)
-    if (latest !== undefined && this.continues(latest, entry, failedBroker)) return latest
+    if (latest !== undefined && this.continues(latest, entry, outage)) return latest
     const state = new IncidentState(entry.offset, this.now)
     this.states.push(state)
     if (this.states.length > incidentsMax)
@@ -220,13 +231,14 @@ export class IncidentFold {
     return state
   }
 
-  private continues(latest: IncidentState, entry: ChangeEntry, failedBroker: NodeId | undefined): boolean {
+  private continues(latest: IncidentState, entry: ChangeEntry, outage: Outage | undefined): boolean {
     const idleMs = this.now - latest.lastAt
     if (latest.endedAt === null) return idleMs <= overlapMs
     if (this.touched.has(latest)) return true
     if (idleMs > sequelMs || latest.phases.length > 0) return false
     if (latest.controller === null) return entry.controller === null && entry.brokers.length === 0
-    return failedBroker === undefined ? entry.controller !== null : (latest.controller.previousId ?? failedBroker) === failedBroker
+    if (outage === undefined) return entry.controller !== null
+    return (latest.controller.previousId ?? outage.id) === outage.id || latest.firstAt - failedAt(outage) >= quorumLossMsMin
   }
 
   private touch(state: IncidentState): Map<PartitionEvent, PartitionTransition[]> {
@@ -284,6 +296,11 @@ const brokerTexts: Readonly<Record<BrokerTransition['type'], string>> = {
   fenced: 'was fenced',
   excluded: 'has stalled repeatedly, and stays out of ISRs and leadership for a time',
   unregistered: 'was unregistered',
+}
+
+function delayedTo(at: Timestamp, entry: ChangeEntry): ChangeEntry {
+  const brokers = entry.brokers.map((it) => ({ ...it, contact: it.contact && { ...it.contact, agoMs: it.contact.agoMs + at - entry.at } }))
+  return { ...entry, at, brokers }
 }
 
 /** Returns whether the incident stopped tracking a replica. */

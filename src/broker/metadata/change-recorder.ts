@@ -5,6 +5,7 @@ import {
   type BrokerTransition,
   brokerTransitionType,
   changesBetween,
+  type Contact,
   type RecentChanges,
   type ControllerTransition,
   type ChangeEntry,
@@ -61,6 +62,8 @@ export class ChangeRecorder implements RecentChanges {
   private endOffset: Offset = -1
   private controller: { readonly epoch: Epoch; readonly id: NodeId | null } | null = null
   private observedLeader: QuorumLeader | null = null
+  /** The epochs in which this process was the active controller, from that of the last batch on. */
+  private ownEpochs: readonly Epoch[] = []
   private lastBatch: { readonly offset: Offset; readonly at: Timestamp; readonly appliedAt: Millis } | null = null
   private degradations: readonly Degradation[] = []
 
@@ -91,6 +94,7 @@ export class ChangeRecorder implements RecentChanges {
   /** The log names its leaders only with KRaft, and a snapshot never does. */
   onLeaderChange(leader: QuorumLeader): void {
     if (leader.id !== NO_NODE) this.observedLeader = leader
+    if (leader.id === this.nodeId) this.ownEpochs = [...this.ownEpochs.filter((it) => it >= (this.controller?.epoch ?? it)), leader.epoch]
   }
 
   onUnreachable(broker: NodeId): void {
@@ -169,9 +173,8 @@ export class ChangeRecorder implements RecentChanges {
     for (const { id, before, after } of changes.brokers.values()) {
       const type = brokerTransitionType(before, after)
       if (type === null) continue
-      const hasFailed = isLive && (type === 'fenced' || type === 'replaced')
-      const isFollower = hasFailed && partitions.some((it) => it.leaderBefore === this.nodeId && it.isrBefore.includes(id))
-      brokers.push({ id, type, contact: hasFailed ? this.contacts.contactWith(id, isFollower) : null })
+      const hasFailed = !isFromSnapshot && (type === 'fenced' || type === 'replaced')
+      brokers.push({ id, type, contact: hasFailed ? this.contactWith({ id, type }, position, partitions) : null })
     }
     if (brokers.some((it) => it.contact === null && (it.type === 'fenced' || it.type === 'replaced')))
       this.addGap({ afterOffset: offset, untilOffset: offset })
@@ -197,6 +200,25 @@ export class ChangeRecorder implements RecentChanges {
       ...isolation,
       ...this.takeBrokenLinks(partitions),
     })
+  }
+
+  private contactWith(
+    { id, type }: Omit<BrokerTransition, 'contact'>,
+    batch: Position,
+    partitions: ChangeEntry['partitions'],
+  ): Contact | null {
+    const isFollower = partitions.some((it) => it.leaderBefore === this.nodeId && it.isrBefore.includes(id))
+    const ageMs = this.clock.wall() - batch.appendTime
+    // The new process can apply its registration and resume replication before this broker has the batch.
+    if (ageMs <= liveBatchAgeMsMax) return this.contacts.contactWith(id, isFollower, type === 'replaced' ? liveBatchAgeMsMax : 0)
+    if (!this.wasUncommitted(batch)) return null
+    const contact = this.contacts.contactWith(id, isFollower, ageMs)
+    return contact && { ...contact, agoMs: Math.max(0, contact.agoMs - ageMs), wasUncommitted: true }
+  }
+
+  /** This process wrote the batch, and receives it only under a later controller. */
+  private wasUncommitted({ epoch }: Position): boolean {
+    return this.ownEpochs.includes(epoch) && epoch < (this.observedLeader?.epoch ?? epoch)
   }
 
   /** Every report has all observed failures, so a new gap replaces those of earlier failures. */

@@ -10,6 +10,8 @@ interface Link {
   lastMessageAt: Millis
   /** The first failure since the last message. It is a broken connection, or another failure such as a timeout. */
   failure: { readonly at: Millis; readonly isBroken: boolean } | null
+  /** The failed link that this one has replaced, and when. */
+  readonly previous?: { readonly link: Link; readonly replacedAt: Millis }
 }
 
 /** When this broker last exchanged replication traffic with each other broker, and when that connection broke. */
@@ -26,7 +28,7 @@ export class PeerContacts {
   onLeaderResponse(leader: NodeId): void {
     const link = this.leaders.get(leader)
     if (link?.failure === null) link.lastMessageAt = this.clock.mono()
-    else this.leaders.set(leader, { lastMessageAt: this.clock.mono(), failure: null })
+    else this.leaders.set(leader, this.linkAfter(link))
   }
 
   onLeaderFailure(leader: NodeId, isBroken: boolean): void {
@@ -45,7 +47,7 @@ export class PeerContacts {
       known.lastMessageAt = this.clock.mono()
       return
     }
-    const link: Link & { connectionId: number } = { connectionId: connection.id, lastMessageAt: this.clock.mono(), failure: null }
+    const link: Link & { connectionId: number } = { connectionId: connection.id, ...this.linkAfter(known) }
     known?.unwatch()
     const unwatch = connection.onClose(() => {
       link.failure = { at: this.clock.mono(), isBroken: true }
@@ -69,16 +71,27 @@ export class PeerContacts {
     return Math.max(this.leaders.get(id)?.lastMessageAt ?? -Infinity, this.followers.get(id)?.lastMessageAt ?? -Infinity)
   }
 
-  /** A follower closes its connection when it has nothing left to fetch, so that connection counts only if `isFollower`. */
-  contactWith(id: NodeId, isFollower: boolean): Contact | null {
-    const links = [this.leaders.get(id), isFollower ? this.followers.get(id) : undefined].filter((it) => it !== undefined)
+  /**
+   * A follower closes its connection when it has nothing left to fetch, so that connection counts only if `isFollower`. A link that has
+   * worked again for less than `newProcessMs` belongs to the broker's next process, which says nothing about the failure.
+   */
+  contactWith(id: NodeId, isFollower: boolean, newProcessMs: Millis = 0): Contact | null {
+    const now = this.clock.mono()
+    const links = [this.leaders.get(id), isFollower ? this.followers.get(id) : undefined]
+      .filter((it) => it !== undefined)
+      .map((it) => (it.previous !== undefined && now - it.previous.replacedAt < newProcessMs ? it.previous.link : it))
     if (links.length === 0) return null
     const lastMessageAt = Math.max(...links.map((it) => it.lastMessageAt))
     // A connection that broke before the last message on the other one does not mark the failure.
     const breaks = links.flatMap(({ failure }) => (failure?.isBroken === true && failure.at >= lastMessageAt ? [failure.at] : []))
-    const now = this.clock.mono()
     return breaks.length > 0
       ? { kind: 'connectionLost', agoMs: now - Math.min(...breaks) }
       : { kind: 'lastMessage', agoMs: now - lastMessageAt }
+  }
+
+  private linkAfter(old: Link | undefined): Link {
+    const now = this.clock.mono()
+    const previous = old && { link: { lastMessageAt: old.lastMessageAt, failure: old.failure }, replacedAt: now }
+    return { lastMessageAt: now, failure: null, ...(previous && { previous }) }
   }
 }
