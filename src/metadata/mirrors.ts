@@ -63,6 +63,9 @@ export type MirrorProblem =
   | 'local-error'
   | 'waiting'
 
+/** The problems with which a partition's leader fails its topic. */
+export const partitionFailures = ['source-truncated', 'gap-in-transaction', 'missed-tombstones', 'unsupported-format'] as const
+
 export type MirrorLink = StructOf<typeof linkFields> & { readonly state: LinkState }
 export type TopicMirror = StructOf<typeof topicMirrorFields> & { readonly state: MirrorState }
 

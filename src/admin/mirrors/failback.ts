@@ -2,6 +2,7 @@
 import { chunked } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { matchesTopic, mayMirrorTopic } from '../../metadata/mirror-patterns.ts'
+import { partitionFailures } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
@@ -128,10 +129,22 @@ export async function failback(client: AdminClient, plan: TruncationPlan, option
 }
 
 /** Changes nothing. It selects the failed ones among the named topics, or among all of the link. */
-export async function planTruncation(client: AdminClient, name: string, names: readonly string[] = []): Promise<TruncationPlan> {
-  const { link, topics } = selectLink(await describeMirrors(client), name, names)
+export async function planTruncation(
+  client: AdminClient,
+  name: string,
+  names: readonly string[] = [],
+  options: WaitOptions = {},
+): Promise<TruncationPlan> {
+  const mirrors = await awaitMirrors(client, options, (all) => selectLink(all, name, names).topics.flatMap(unrecordedFailures))
+  const { link, topics } = selectLink(mirrors, name, names)
   const failed = topics.filter((it) => it.state === 'failed')
   return { link, topics: await findDivergence(client, link, failed) }
+}
+
+/** A leader shows its failure before the controller has recorded it. The topic must not pass for a healthy one meanwhile. */
+function unrecordedFailures({ name, state, partitions }: MirrorTopic): string[] {
+  const isFailing = state !== 'failed' && partitions.some((it) => partitionFailures.some((problem) => problem === it.problem))
+  return isFailing ? [`The controller has yet to record the failure of topic ${name}.`] : []
 }
 
 export function truncateFailed(client: AdminClient, plan: TruncationPlan, options: TruncationOptions = {}): Promise<SetAsideTopic[]> {

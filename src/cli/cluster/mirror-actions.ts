@@ -91,8 +91,10 @@ export function pause(context: Context, name: string, flags: MirrorFlags): Promi
 }
 
 export async function resume(context: Context, name: string, flags: MirrorFlags): Promise<void> {
-  if (flags.truncate === true)
-    return applyPlan(context, await truncation.planTruncation(context.client, name, flags.topic), flags, truncation.truncateFailed)
+  if (flags.truncate === true) {
+    const plan = await truncation.planTruncation(context.client, name, flags.topic, waitOptions(context, flags))
+    return applyPlan(context, plan, flags, truncation.truncateFailed)
+  }
   if (flags.discard === true || flags.dryRun === true) throw usageError('--discard and --dry-run require --truncate.')
   return change(context, 'resume', name, flags)
 }

@@ -10,6 +10,7 @@ import { changeLink, createLink } from '../../admin/mirrors/links.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { TopicWriter } from '../../client/records/topic-writer.ts'
+import { apis } from '../../protocol/apis.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../scenario/sites.ts'
 
@@ -94,4 +95,13 @@ test('a mirror follows a re-created source topic after its records are set aside
   const [saved] = await west.run(truncateFailed(west.admin(), await west.run(planTruncation(west.admin(), 'east'))))
   assert.deepEqual(valuesOf(west, saved?.savedTo ?? ''), ['shared'])
   await west.until(() => valuesOf(west).join() === 'second', 10_000)
+})
+
+test('a truncation waits for a failure that only the leader knows yet', async (t) => {
+  const { west } = await mirroredSites()
+  const client = west.admin()
+  const view = await west.run(client.toBroker(1, apis.describeMirrors, { topics: null, includeEpochs: false, includeReplicas: true }))
+  const topics = view.topics.map((topic) => ({ ...topic, replicas: topic.replicas.map((it) => ({ ...it, problem: 'source-truncated' })) }))
+  t.mock.method(client, 'toBroker', () => Promise.resolve({ ...view, topics }))
+  await assert.rejects(west.run(planTruncation(client, 'east', [], { waitMs: 500 })), /has yet to record the failure of topic orders/)
 })
