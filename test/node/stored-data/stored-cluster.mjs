@@ -27,5 +27,7 @@ export async function startFromBackup(stored, settings, options) {
   const [admin, store] = [world.admin(), world.bucket.open()]
   const plan = await world.run(planBackupRestore(admin, store, { passphrase }))
   assert.deepEqual((await world.run(runBackupRestore(admin, store, plan))).failed, [])
+  // The brokers now move the overdue jobs, and a job can be counted in neither topic at that moment.
+  await world.clock.advance(2000)
   return world
 }
