@@ -102,8 +102,8 @@ export interface RecordsOptions {
   /** Default: all partitions. */
   readonly partition?: number | undefined
   /**
-   * `read_uncommitted`, the default, returns all records below the high watermark. `read_committed` omits the records of aborted transactions,
-   * and ends before the first open transaction of each partition.
+   * `read_committed`, the default, omits the records of aborted transactions. It ends before the first open transaction of each partition,
+   * without waiting for it. `read_uncommitted` returns all records below the high watermark.
    */
   readonly isolationLevel?: 'read_uncommitted' | 'read_committed' | undefined
 }
@@ -139,7 +139,7 @@ export interface Cluster {
   leaderOf(topic: string, partition: number): Promise<number>
   /** Decodes the keys and values with the topic's codecs. Rejects with `INVALID_ARGUMENT` if a record does not fit. */
   records<Key, Value>(topic: TypedTopic<never, Key, never, Value>, options?: RecordsOptions): Promise<TopicRecord<Key, Value>[]>
-  /** The topic's records, ordered by partition and then by offset. Injected failures do not affect this call. Waits at most 30 s. */
+  /** The topic's committed records, ordered by partition and offset. Injected failures do not affect this call. Waits at most 30 s. */
   records(topic: string, options?: RecordsOptions): Promise<TopicRecord[]>
   /** Encodes the keys and values with the topic's codecs. If a record does not fit, it writes none and rejects with `INVALID_ARGUMENT`. */
   produce<T extends TypedTopic>(
@@ -168,7 +168,7 @@ export interface Cluster {
     count: number,
     options?: RecordsOptions & WaitOptions,
   ): Promise<TopicRecord<Key, Value>[]>
-  /** Waits until the topic exists and has at least `count` records. Resolves with all of them, ordered as by `records`. */
+  /** Waits until the topic exists and has at least `count` committed records. Resolves with all of them, ordered as by `records`. */
   waitForRecords(topic: string, count: number, options?: RecordsOptions & WaitOptions): Promise<TopicRecord[]>
   /**
    * Waits until the group is stable and has a position in each assigned partition, so that it receives later records even if it starts at

@@ -221,7 +221,8 @@ test('read_committed returns committed transactions only, and advanceClock abort
   assert.deepEqual(await values('read_committed'), ['committed'])
 
   const open = await begin('open')
-  assert.deepEqual(await values(undefined), ['aborted', 'committed', 'open'])
+  assert.deepEqual(await values(undefined), ['committed'])
+  assert.deepEqual(await values('read_uncommitted'), ['aborted', 'committed', 'open'])
   await own.advanceClock(61_000)
   await assert.rejects(open.commit(), { type: 'INVALID_PRODUCER_EPOCH' })
   assert.deepEqual(await values('read_committed'), ['committed'])

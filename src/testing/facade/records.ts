@@ -54,7 +54,7 @@ function checkName(topic: unknown): string {
 }
 
 function checkSelection(topic: unknown, options: { readonly partition?: unknown; readonly isolationLevel?: unknown }): RecordSelection {
-  const { partition, isolationLevel = 'read_uncommitted' } = options
+  const { partition, isolationLevel = 'read_committed' } = options
   return {
     topic: checkName(topic),
     partition: optional(partition, (it) => check.integer('partition', it, ...ranges.partition)),
