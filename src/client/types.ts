@@ -436,12 +436,12 @@ export interface JsonCodecOptions {
   /**
    * Applies to the fields of a sent value that the schema does not declare, such as a row's password hash. `'refuse'` fails the send with
    * `ENCODE_FAILED`, `'drop'` stores the value without them, and `'keep'` stores them without a check. For a Standard Schema, the check
-   * runs the schema again on changed copies, with any side effects. It fails beyond 200 transformed paths or a depth of 500.
-   * Default: `'refuse'`.
+   * runs the schema again on changed copies, with any side effects. It fails beyond a depth of 500, or if an object
+   * has more than 200 required fields whose keys and values are both transformed. Default: `'refuse'`.
    */
   readonly undeclaredFields?: 'refuse' | 'drop' | 'keep' | undefined
   /**
-   * Applies to an integer that a number cannot hold, such as a 64-bit id. `'refuse'` fails with `DECODE_FAILED` or `ENCODE_FAILED`.
+   * Applies to an integer that a number cannot hold, such as a 64-bit id. `'refuse'` fails with `DECODE_FAILED`.
    * `'bigint'` reads each integer beyond 2^53 − 1 as a bigint, and writes a bigint as a JSON number. `'round'` uses the nearest number.
    * Numbers with a fraction or an exponent are always rounded. Default: `'refuse'`.
    */

@@ -114,7 +114,10 @@ test('waitForRecords waits for the topic and the records, under fake timers', as
   const waiting = cluster.waitForRecords('later', 2)
   await cluster.createTopic('later', { partitions: 2 })
   await cluster.produce('later', [{ value: 'b', partition: 1 }])
-  await assert.rejects(cluster.waitForRecords('later', 2, { timeoutMs: 20 }), /2 committed records in topic "later"\. Last seen: 1 committed record\./)
+  await assert.rejects(
+    cluster.waitForRecords('later', 2, { timeoutMs: 20 }),
+    /2 committed records in topic "later"\. Last seen: 1 committed record\./,
+  )
   await assert.rejects(cluster.waitForRecords('later', 1, { partition: 0, timeoutMs: 0 }), /in later-0\. Last seen: 0 committed records/)
   await assert.rejects(cluster.waitForRecords('latter', 1, { timeoutMs: 0 }), /does not exist, but "later" does/)
   await cluster.produce('later', [{ value: 'a' }])

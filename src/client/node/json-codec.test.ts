@@ -33,6 +33,17 @@ class Envelope {
 
 let nextId = 0
 const inPlace: StandardSchema = { '~standard': { validate: (value) => (Reflect.deleteProperty(Object(value), 'hash'), { value }) } }
+const renamed = (schema: v.GenericSchema<unknown, object>) =>
+  mapped(schema, (it) => Object.fromEntries(Object.entries(it).map(([key, value]) => [key.toUpperCase(), value])))
+const entries = <T>(count: number, valueAt: (at: number) => T) =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, valueAt(at)]))
+const caught = {
+  state: v.fallback(v.picklist(['new', 'unknown']), 'unknown'),
+  note: v.fallback(v.nullable(v.string()), null),
+  tags: v.fallback(v.array(v.string()), []),
+  isOn: mapped(v.fallback(v.boolean(), false), (it) => (it ? 'on' : 'off')),
+}
+const fallbacks = { state: 'unknown', note: null, tags: [], isOn: false }
 const rows: Record<string, [schema: StandardSchema, input: unknown, paths: string | null]> = {
   'nested objects and arrays': [
     v.object({ all: v.array(user), one: user }),
@@ -65,6 +76,22 @@ const rows: Record<string, [schema: StandardSchema, input: unknown, paths: strin
     Object.fromEntries(Array.from({ length: 300 }, (_, at) => [at, ada])),
     '*.hash',
   ],
+  'renamed fields that hold their fallbacks': [renamed(v.object(caught)), fallbacks, null],
+  'a field beside renamed fallbacks': [v.array(renamed(v.object(caught))), [{ ...fallbacks, hash }], '*.hash'],
+  'a field with the value of a renamed one': [renamed(user), { name: hash, hash }, 'hash'],
+  'a listed field with the value of a renamed one': [
+    mapped(v.looseObject(user.entries), (it) => ({ title: it.name })),
+    { name: hash, hash },
+    'hash',
+  ],
+  'a renamed union': [renamed(v.union([v.object({ hash: v.string(), id: v.number() }), user])), ada, 'hash'],
+  'a large record with renamed keys': [renamed(v.record(v.string(), v.number())), entries(1000, (at) => at), null],
+  'a field in one entry of a large renamed record': [
+    renamed(v.object({ id: v.number(), all: renamed(v.record(v.string(), renamed(user))) })),
+    { id: 1, all: entries(300, (at) => (at === 250 ? ada : { name: 'B' })), hash },
+    'hash, all.k250.hash',
+  ],
+  'a large object with renamed keys': [renamed(v.object(entries(300, () => v.number()))), { ...entries(300, (at) => at), hash }, 'hash'],
   'a default date': [v.object({ name: v.string(), at: v.optional(v.date(), () => new Date()) }), ada, 'hash'],
   'a schema that keeps other fields': [v.looseObject({}), ada, null],
 }
@@ -85,12 +112,29 @@ for (const [name, [schema, input, paths]] of Object.entries(rows)) {
 test('the runs of the schema are bounded, and a value that cannot be checked is not stored as clean', async () => {
   const wide = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`k${at}`, at]))
   let runs = 0
-  const schema = mapped(v.looseObject({}), (it) => (runs++, Object.values(it)))
+  const needsAll = v.pipe(
+    v.unknown(),
+    v.check((it) => (runs++, Object.keys(Object(it)).length > 1)),
+    v.looseObject({}),
+  )
+  const schema = mapped(needsAll, (it) => Object.values(it))
   await assert.rejects(encoder(schema).stored(wide), /too many fields/)
-  assert.ok(runs <= 4, `${runs} runs`)
+  assert.ok(runs <= 5, `${runs} runs`)
   await assert.rejects(encoder(schema, 'drop').stored(wide), /too many fields/)
   assert.equal(await encoder(v.object({}), 'drop').stored(wide), '{}')
   await assert.rejects(encoder(v.object({}), 'refuse').stored(wide), /k9 and 290 more\./)
+})
+
+test('the work for a large record grows with its size, not with its square', async () => {
+  let checked = 0
+  const schema = renamed(
+    v.record(
+      v.string(),
+      mapped(v.unknown(), (it) => (checked++, it)),
+    ),
+  )
+  await encoder(schema).stored(entries(2000, (at) => at))
+  assert.ok(checked < 20 * 2000, `${checked} entries were checked`)
 })
 
 test('a value that is too deep to check is not stored as clean', async () => {
@@ -138,12 +182,11 @@ test('by default, a send with an undeclared field fails, and the error omits its
 const id = 1234567890123456789n
 const read = (codec: Codec<never, unknown>, text: string): unknown => codec.decode(Buffer.from(text), context)
 
-test('an integer that a number cannot hold is neither read nor written', () => {
+test('an integer that a number cannot hold is not read', () => {
   for (const codec of [json(), json(v.unknown())]) {
-    for (const text of [`${id}`, `[-${id}]`, `{"a":[1,\n${id}]}`, '9007199254740993', '1234567890123456768', '9'.repeat(400)])
+    for (const text of [`${id}`, `[-${id}]`, `{"a":[1,\n${id}]}`, '9007199254740993', '1234567890123456800', '9'.repeat(400)])
       assert.throws(() => read(codec, text), /cannot hold exactly.*largeIntegers/, text)
     assert.throws(() => read(codec, `{"id":${id}}`), /field id is an integer/)
-    assert.throws(() => codec.encode({ id: Number(id) }, context), /field id is an integer/)
     for (const text of ['9007199254740991', '1000000000000000000', '1e21', '1234567890123456.5', `": ${id}"`, '0.30000000000000004']) {
       assert.equal(read(codec, text), JSON.parse(text))
       assert.deepEqual(codec.encode(JSON.parse(text), context), Buffer.from(JSON.stringify(JSON.parse(text))))
@@ -151,11 +194,19 @@ test('an integer that a number cannot hold is neither read nor written', () => {
   }
 })
 
+test('a number between 2^53 and 10^21 is written exactly, and read back', async () => {
+  for (const codec of [json(), json(v.unknown()), json({ largeIntegers: 'bigint' })]) {
+    for (const n of [2 ** 53, 2 ** 60, -6.02e20, 1e18, 1e21 - 2 ** 17, Number(id)])
+      assert.deepEqual(read(codec, Buffer.from(await codec.encode({ n }, context)).toString()), { n })
+    for (const text of ['1.2345678901234567e18', '1234567890123456789.0']) assert.equal(read(codec, text), Number(text))
+  }
+  assert.deepEqual(json().encode(read(json(), '[1234567890123456768]'), context), Buffer.from('[1234567890123456768]'))
+})
+
 test('largeIntegers keeps every digit in a bigint, or rounds on request', () => {
   const text = `{"id":${id},"n":1}`
   const exact = json({ largeIntegers: 'bigint' })
   assert.deepEqual(read(exact, text), { id, n: 1 })
-  assert.throws(() => exact.encode(Number(id), context), /Use a bigint/)
   const schema = v.object({ id: v.bigint(), n: v.number() })
   const dropping: Codec<unknown> = json(schema as StandardSchema, { largeIntegers: 'bigint', undeclaredFields: 'drop' })
   assert.deepEqual(dropping.encode({ id, n: 1, hash }, context), Buffer.from(text))
@@ -186,5 +237,7 @@ test('Avro and Protobuf store no other integer than the given one', () => {
     assert.deepEqual(roundTrip(codec, Number(id)), { n: Number(id) })
     assert.throws(() => roundTrip(codec, id), /cannot hold this bigint/)
   }
+  assert.deepEqual(roundTrip(avro(['null', 'long', 'float']), 1e30), { n: 1e30 })
+  assert.throws(() => roundTrip(avro(['null', 'long', 'float']), Number(id)), /use a bigint/)
   for (const n of [id, Number(id)]) assert.deepEqual(roundTrip(avro(['long', 'double']), n), { n })
 })

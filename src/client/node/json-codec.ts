@@ -27,15 +27,15 @@ function isStandardSchema(value: unknown): value is StandardSchema {
 /** Validates the JSON form of a value, so that it accepts exactly the values that a consumer with the same schema accepts. */
 function validatingCodec(schema: StandardSchema, options: unknown): Codec<unknown> {
   const { undeclaredFields, largeIntegers } = checkJsonOptions(check.options('the options of json()', options, jsonOptionNames))
-  const { parse, stringify } = jsonFormat(largeIntegers)
+  const format = jsonFormat(largeIntegers)
+  const { parse, stringify } = format
   return {
     encode(value) {
       const text = stringify(value)
-      const copy = (): unknown => parse(text)
-      const checked = validate(schema, copy())
+      const checked = validate(schema, parse(text))
       if (undeclaredFields === 'keep') return andThen(checked, () => Buffer.from(text))
       const again = (it: unknown): unknown => (isPromise(checked) ? validate(schema, it) : synchronous(validate(schema, it)))
-      const found = andThen(checked, (output) => findUndeclared(copy, output, again))
+      const found = andThen(checked, (output) => findUndeclared(format, text, output, again))
       return andThen(found, ({ paths, isComplete, valueWithout }) => {
         if (!isComplete)
           throw new Error(

@@ -105,7 +105,9 @@ function unionToJson(union: AvroUnion, value: unknown, traversal: Traversal): un
     throw new SchemaError(`expected an object with one of the keys ${objects.map(branchName).join(', ')}`)
   if (branch === undefined && isBytes(value)) throw new SchemaError('the union has no branch for these bytes')
   if (branch === undefined) {
-    checkInteger(value, !union.branches.some((it) => it.kind === 'long') && union.branches.some(isFloatingPoint))
+    const isBeyondLong = typeof value === 'number' && Math.abs(value) >= 2 ** 63
+    const takesLong = !isBeyondLong && union.branches.some((it) => it.kind === 'long')
+    checkInteger(value, !takesLong && union.branches.some(isFloatingPoint))
     return value
   }
   const json = toJson(branch, objects.length > 1 ? named : value, traversal)

@@ -28,14 +28,17 @@ export function jsonFormat(mode: LargeIntegers): JsonFormat {
       if (typeof value !== 'number' || !isLargeInteger(value, source)) return value
       if (mode === 'bigint') return BigInt(source)
       if (holdsExactly(value, source)) return value
-      throw refusal(key, "Use a string, or give the codec the option largeIntegers: 'bigint' or 'round'")
+      throw refusal(key)
     })
   }
   function stringify(value: unknown): string {
     const text = (mode === 'bigint' ? JSON.stringify(value, withBigints) : JSON.stringify(value)) as string | undefined
     if (text === undefined) throw new TypeError(`a ${typeof value} has no JSON form`)
-    if (mode === 'refuse' && mayHaveLargeInteger.test(text)) parse(text)
-    return text
+    if (mode !== 'refuse' || !mayHaveLargeInteger.test(text)) return text
+    const exact = JSON.stringify(value, withExactDigits)
+    // The replacer sees neither raw JSON nor the number in a Number object.
+    parse(exact)
+    return exact
   }
   return { parse, stringify }
 }
@@ -45,19 +48,27 @@ function isLargeInteger(value: number, source: string): boolean {
   return !Number.isSafeInteger(value) && /^-?\d+$/.test(source)
 }
 
-/** Both `String` and `BigInt` must give the integer back, as they do for 10^18. */
 function holdsExactly(value: number, source: string): boolean {
-  return String(value) === source && BigInt(value) === BigInt(source)
+  return Number.isFinite(value) && BigInt(value) === BigInt(source)
 }
 
-function withBigints(key: string, value: unknown): unknown {
+/** From 2^53 to 10^21, JSON.stringify pads a number's shortest digits with zeros, which usually gives another integer. */
+function isPadded(value: unknown): value is number {
+  return typeof value === 'number' && isLargeInteger(value, String(value))
+}
+
+function withExactDigits(_key: string, value: unknown): unknown {
+  return isPadded(value) ? sourceTextJson.rawJSON(String(BigInt(value))) : value
+}
+
+/** The exponent keeps a large number from being read back as a bigint. */
+function withBigints(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return sourceTextJson.rawJSON(String(value))
-  if (typeof value === 'number' && isLargeInteger(value, String(value)) && !holdsExactly(value, String(value)))
-    throw refusal(key, 'Use a bigint')
-  return value
+  return isPadded(value) ? sourceTextJson.rawJSON(value.toExponential()) : value
 }
 
-function refusal(key: string, advice: string): SchemaError {
+function refusal(key: string): SchemaError {
+  const advice = "Use a string, or give the codec the option largeIntegers: 'bigint' or 'round'"
   return new SchemaError(
     `${key === '' ? 'the value' : `field ${shownKey(key)}`} is an integer that a number cannot hold exactly. ${advice}`,
   )

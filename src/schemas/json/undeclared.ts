@@ -1,7 +1,8 @@
 // Finds the fields of a value that a JSON Schema does not declare. Validation accepts them, because objects are open by default.
 //
-// An object is checked if one of the subschemas that apply to it has `properties` or `patternProperties`. Its fields must then be named
-// by one of those subschemas, unless one allows the others with `additionalProperties` or `unevaluatedProperties`.
+// An object is checked if one of the subschemas that apply to it names a field in `properties` or `patternProperties`. All its fields must
+// then be named by those subschemas, unless one allows the others with `additionalProperties` or `unevaluatedProperties`. Generators write
+// `properties: {}` for an object of any fields.
 import { type Schema, validate } from '@cfworker/json-schema'
 import { isSchemaObject, type LinkedJsonSchema } from './linker.ts'
 
@@ -33,7 +34,7 @@ export function undeclaredPaths({ root, draft, targets }: LinkedJsonSchema, root
     const applying = [...collected]
     if (applying.length === 0) return
     const isArray = Array.isArray(value)
-    const isChecked = !isArray && applying.some((it) => (it.properties ?? it.patternProperties) !== undefined)
+    const isChecked = !isArray && applying.some((it) => Object.keys({ ...it.properties, ...it.patternProperties }).length > 0)
     for (const [key, member] of Object.entries(value)) {
       const ofMember = isArray ? itemSchemas(applying, Number(key)) : fieldSchemas(applying, key)
       if (ofMember.length > 0) visit(ofMember, member, [...path, key])

@@ -25,6 +25,8 @@ const rows: Record<string, [schema: object, value: unknown, paths: string | null
   'a required field': [{ ...user, required: ['hash'] }, ada, null],
   'additional properties': [{ ...user, additionalProperties: true }, ada, null],
   'unevaluated properties': [{ ...user, unevaluatedProperties: { type: 'string' } }, ada, null],
+  'empty properties': [{ properties: { data: { type: 'object', properties: {} } } }, { data: ada }, null],
+  'empty properties beside declared ones': [{ properties: {}, allOf: [user] }, ada, 'hash'],
   'an object of any fields': [{ properties: { data: { type: 'object' } } }, { data: ada }, null],
 }
 
@@ -49,5 +51,10 @@ test('an integer that a number cannot hold is an error, or a bigint on request',
   const { payload } = exact.encode({ id })
   assert.deepEqual([payload.toString(), exact.decode(payload)], [`{"id":${id}}`, { id }])
   assert.throws(() => codecOf(schema).decode(payload), /field id is an integer/)
-  assert.throws(() => codecOf(schema).encode({ id: Number(id) }), /field id is an integer/)
+  assert.equal(
+    codecOf(schema)
+      .encode({ id: Number(id) })
+      .payload.toString(),
+    '{"id":1234567890123456768}',
+  )
 })
