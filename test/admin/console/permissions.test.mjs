@@ -153,8 +153,31 @@ describe('permissions and limits of a page', { skip: withoutChromium }, () => {
       await dialog.getByText('Groups that are hidden from you may read this topic.').waitFor()
       assert.match(await dialog.innerText(), /Groups\s+Unknown/)
       assert.doesNotMatch(await dialog.innerText(), new RegExp(data.group))
+      await button(dialog, 'Cancel').click()
+      await button(page, 'Empty').click()
+      await dialog.getByText('Groups that are hidden from you may read this topic.').waitFor()
     }
     const all = await (await fetch(`${url}/api/v1/groups?topic=${data.topic}`, { headers: basic('admin') })).json()
     assert.deepEqual([all.total, all.mayHideGroups], [1, false])
+  })
+
+  test('the overview and the list of groups say that groups are hidden, but not to a user who sees all', async (t) => {
+    await allow('guest', ['DESCRIBE'], 'TOPIC', data.topic)
+    await setPassword(admin, scramOf('guest'), 'guest-secret')
+    await until('the user exists', async () => (await fetch(`${url}/api/v1/topics`, { headers: basic('guest') })).ok)
+    const page = await openAs(t, 'guest', '/groups')
+    await page.getByText('Some groups may be hidden from you.').waitFor()
+    await page.getByText('No visible groups').waitFor()
+    // The overview needs this right, which does not reveal the offsets of any group.
+    await allow('guest', ['DESCRIBE'], 'CLUSTER', 'kafka-cluster')
+    await until('the ACL applies', async () => (await fetch(`${url}/api/v1/cluster`, { headers: basic('guest') })).ok)
+    await page.goto(`${url}/`)
+    const applications = page.getByRole('region', { name: 'Applications' })
+    await applications.getByText('Cannot check the groups and queues that are hidden from you.').waitFor()
+    await applications.getByRole('heading', { name: 'The state of some applications is unknown' }).waitFor()
+
+    const complete = await openAs(t, 'viewer', '/groups')
+    await complete.getByRole('link', { name: data.group }).waitFor()
+    assert.equal(await complete.getByText('hidden from you').count(), 0)
   })
 })

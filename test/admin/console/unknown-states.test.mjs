@@ -30,13 +30,14 @@ describe('unknown states', { skip: withoutChromium }, () => {
   })
   after(() => Promise.all([browser?.stop(), cluster?.stop()]))
 
-  /** Confirms "Empty" on a new topic. The request waits until the returned function is called. */
-  async function startEmptying(t, topic) {
+  /** Confirms "Empty" on a new topic. The request waits until the returned function is called, which can replace its handling. */
+  async function startEmptying(t, topic, { hasFakeClock = false } = {}) {
     await cluster.createTopic(topic)
     await cluster.produce(topic, [{ value: 'a' }])
     const page = await browser.open(t, `${url}/topics`)
     const { promise: released, resolve: release } = Promise.withResolvers()
-    await page.route(`**/topics/${topic}/empty`, (route) => released.then(() => route.continue()))
+    await page.route(`**/topics/${topic}/empty`, (route) => released.then((handle) => (handle ? handle(route) : route.continue())))
+    if (hasFakeClock) await page.clock.install()
     await page.getByRole('link', { name: topic, exact: true }).click()
     await button(page, 'Empty').click()
     await page.getByLabel('to confirm').fill(topic)
@@ -70,6 +71,36 @@ describe('unknown states', { skip: withoutChromium }, () => {
     await page.locator('dialog').waitFor({ state: 'detached' })
     release()
     await page.getByRole('status').filter({ hasText: 'Empty topic clicks' }).getByText('The change was applied.').waitFor()
+  })
+
+  async function awaitOverdue(t, topic) {
+    const { page, release } = await startEmptying(t, topic, { hasFakeClock: true })
+    await button(page, 'Cancel').and(page.locator(':disabled')).waitFor()
+    await page.clock.fastForward(15_000)
+    await page.getByText('Closing this dialog does not cancel it.').waitFor()
+    assert.equal(await page.getByRole('button', { name: 'Cancel', exact: true }).count(), 0)
+    return { page, release }
+  }
+
+  test('an overdue change can be closed but not cancelled, and the page shows its outcome', async (t) => {
+    const { page, release } = await awaitOverdue(t, 'views')
+    await button(page.getByRole('dialog'), 'Close').click()
+    await page.locator('dialog').waitFor({ state: 'detached' })
+    release()
+    await page.getByRole('status').filter({ hasText: 'Empty topic views' }).getByText('The change was applied.').waitFor()
+    assert.deepEqual(await cluster.records('views'), [])
+  })
+
+  test('an overdue change is not sent again, and a lost response after its dialog has closed is no failure', async (t) => {
+    const { page, release } = await awaitOverdue(t, 'likes')
+    let repetitions = 0
+    page.on('request', (request) => (repetitions += Number(request.url().endsWith('/likes/empty'))))
+    await page.getByLabel('to confirm').press('Enter')
+    await page.keyboard.press('Escape')
+    await page.locator('dialog').waitFor({ state: 'detached' })
+    release((route) => route.fetch().then(() => route.abort()))
+    await page.getByText('The change may have been applied.').waitFor()
+    assert.deepEqual([repetitions, await cluster.records('likes')], [0, []])
   })
 
   test('a record whose response is lost may have been written, and is not offered again', async (t) => {
