@@ -23,6 +23,7 @@ import {
   type StoredIntent,
   withFlags,
 } from '../intent.ts'
+import { metricsLoginWarnings } from '../metrics-login.ts'
 import { diffSettings } from '../merge-settings.ts'
 import { ownArchive } from '../program-files.ts'
 import { keepsReplication, replicationKeptWarning, versionOf, withReplication } from '../release-defaults.ts'
@@ -86,7 +87,8 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
     checkReleaseName(stored.intent.release, [storedArchive, journal?.state.intent?.release, ...sessions.map((it) => it.state.release)])
   const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
   const changed = withChanges(flags, description, before, given, sessions)
-  const warnings = [...stored.warnings, ...changed.warnings]
+  const loginWarnings = metricsLoginWarnings(description, changed.intent, versionFor(before, sessions), versionOf(given))
+  const warnings = [...stored.warnings, ...changed.warnings, ...loginWarnings]
   checkTargetDefaults(flags, description, changed.intent, earlierIntents(before, journal), sessions)
   if (given === null && storedArchive !== null && before.release !== null && isNewer(storedArchive, before.release))
     warnings.push(`${path} is ${storedArchive.name}, but cluster.json names ${before.release.name}. To switch, pass it with --archive.`)

@@ -59,6 +59,26 @@ test('a cluster that has chosen replication keeps it in the upgrade, afterwards,
   assert.deepEqual([world.node(1).started?.release?.name, world.node(1).running(key)], ['odradek-0.8.0', undefined])
 })
 
+test('the upgrade of a secured cluster warns unless it has a metrics password, which the same update can set', async () => {
+  const digestsKey = 'odradek.metrics.password.sha256'
+  const digest = 'a'.repeat(64)
+  const world = new World(3, false, baselineArchive)
+  world.commit({ [digestsKey]: undefined })
+  const warns = async (flags: Partial<ApplyFlags>): Promise<boolean> => {
+    assert.equal(await world.apply(flags), 'ok', world.output)
+    return world.output.includes('The cluster has no metrics password')
+  }
+  assert.equal(await warns({}), false)
+  assert.equal(await warns({ archive: next, dryRun: true }), true)
+  assert.equal(await warns({ archive: next, set: [`${digestsKey}=${digest}`] }), false)
+  assert.deepEqual(
+    world.machines.map((it) => it.running(digestsKey)),
+    [digest, digest, digest],
+  )
+  assert.equal(await warns({ rollback: true }), false)
+  assert.equal(world.node(1).running(digestsKey), undefined)
+})
+
 test('it keeps it if a pipeline discards each change of the directory, or saves the upgrade first', async () => {
   const discarding = await replicatedCluster()
   for (let run = 0; run < 2; run++) await staysIn('replication', discarding, { cluster: discarding.checkout(), archive: next })
