@@ -20,7 +20,7 @@ import { queueOfTimers } from './topics.ts'
 /** Of one topic and kind, a manifest stores this many drops with their offsets. */
 const wholeDropsMax = 3
 
-export type ReadBackup = ComparedBackup & Pick<Manifest, 'selection' | 'worseThan' | 'formerTopics' | 'drops'>
+export type ReadBackup = ComparedBackup & Pick<Manifest, 'selection' | 'worseThan' | 'formerTopics' | 'drops' | 'isOutline'>
 
 /** Adds the topics of a later backup, or replaces them. */
 export function withTopicsOf(earlier: readonly EarlierTopic[], backup: ReadBackup): EarlierTopic[] {
@@ -31,7 +31,16 @@ export function withTopicsOf(earlier: readonly EarlierTopic[], backup: ReadBacku
   for (const topic of backup.topics) {
     const key = topicKey(topic, backup)
     const lastCopyId = hasRecords(topic) ? id : (formerIds.get(key) ?? topics.get(key)?.lastCopyId)
-    topics.set(key, { ...topic, clusterId, backupId: id, lastCopyId, finishedBelow: finishedBelow(topic, offsets.get(topic.name)) })
+    // An outline shows that a topic has gone, but it has no offsets or settings to compare.
+    const partitions = backup.isOutline ? [] : topic.partitions
+    topics.set(key, {
+      ...topic,
+      partitions,
+      clusterId,
+      backupId: id,
+      lastCopyId,
+      finishedBelow: finishedBelow(topic, offsets.get(topic.name)),
+    })
   }
   return [...topics.values()]
 }

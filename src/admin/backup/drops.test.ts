@@ -186,6 +186,11 @@ test('records have expired 15 minutes before their time, and only their timestam
   assert.deepEqual([at(76.25 * hourMs), at(76.25 * hourMs + 1)], ['', 'records a1 A 0:0-5'])
 })
 
+test('an outline shows a deleted topic, but no change of its offsets or settings', () => {
+  const history = { topics: withTopicsOf([], backupOf('A', [a1, b1], { isOutline: true })), drops: [] }
+  assert.equal(textOf(nextDrops(history, backupOf('B', [a(5, 8, compact)]), noEvidence)), 'gone b1 A')
+})
+
 test('a topic id holds across cluster ids, unless it is empty', () => {
   const withoutId = { ...a1, topicId: NO_UUID }
   assert.deepEqual([between(a1, [a1], {}, { clusterId: 'west' }), between(withoutId, [withoutId])], ['', ''])

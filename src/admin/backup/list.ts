@@ -2,6 +2,7 @@ import type { ObjectStore } from '../../base/object-store.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { dropCommand, restoreCommand } from './drop-text.ts'
+import { isHiddenName } from './hidden-names.ts'
 import { catalogKey, startOf } from './keys.ts'
 import type { BackupSummary, StoredDrop } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, Repository } from './repository.ts'
@@ -16,6 +17,11 @@ export interface UnfinishedRun {
   readonly activeAt: Timestamp
 }
 
+export interface ListOptions extends ReadingOptions {
+  /** Shows the names and offsets in encrypted backups. */
+  readonly passphrase?: string | undefined
+}
+
 export interface BackupList {
   /** Oldest first. */
   readonly backups: readonly BackupSummary[]
@@ -24,16 +30,16 @@ export interface BackupList {
 }
 
 /** Reads only the headers of the manifests, unless one of format 1 looks worse than its predecessor. */
-export async function listBackups(store: ObjectStore, deps: BackupDeps): Promise<BackupList> {
-  const repository = new Repository(store, deps)
+export async function listBackups(store: ObjectStore, deps: BackupDeps, { passphrase }: ListOptions = {}): Promise<BackupList> {
+  const repository = new Repository(store, deps).withPassphrase(passphrase)
   const catalog = await repository.catalog()
   const { backups, unreadable } = await readBackups(repository, catalog)
   return { backups, unreadable, unfinished: (await readRuns(repository, catalog)).filter((it) => !catalog.manifest.has(it.id)) }
 }
 
 /** Reads the newest manifest of each series, and some earlier ones if it has no list of drops. */
-export async function listDrops(store: ObjectStore, deps: BackupDeps, backups: readonly BackupSummary[]) {
-  const repository = new Repository(store, deps)
+export async function listDrops(store: ObjectStore, deps: BackupDeps, backups: readonly BackupSummary[], { passphrase }: ListOptions = {}) {
+  const repository = new Repository(store, deps).withPassphrase(passphrase)
   const series = [...Map.groupBy(backups, seriesOf).values()]
   const listedIds = backups.map((it) => it.id)
   const withoutList = new Set<string>()
@@ -50,15 +56,17 @@ export async function listDrops(store: ObjectStore, deps: BackupDeps, backups: r
   return drops.map((it) => withCommand(it, store.url))
 }
 
+/** No command can restore a topic by its hidden name. */
 function withCommand(drop: StoredDrop, url: string) {
-  return { ...drop, command: dropCommand(drop, restoreCommand(url, drop.name, drop.holderId, `${drop.name}-restored`)) }
+  const command = dropCommand(drop, restoreCommand(url, drop.name, drop.holderId, `${drop.name}-restored`))
+  return { ...drop, command: isHiddenName(drop.name) ? null : command }
 }
 
 /** Each topic id that has had this name, or a name that matches this pattern, oldest first. Reads all manifests. */
-export async function listTopicCopies(store: ObjectStore, deps: BackupDeps, topic: string, options: ReadingOptions = {}) {
-  const repository = new Repository(store, deps)
+export async function listTopicCopies(store: ObjectStore, deps: BackupDeps, topic: string, { passphrase, onReading }: ListOptions = {}) {
+  const repository = new Repository(store, deps).withPassphrase(passphrase)
   const { backups, unreadable } = await readBackups(repository, await repository.catalog())
-  const index = await readTopicIndex(repository, backups, options)
+  const index = await readTopicIndex(repository, backups, { onReading, needsNames: true })
   const names = index.topics.map((it) => it.name)
   const { selects } = topicSelector({ topics: [topic] }, names)
   const topics = index.topics
@@ -76,7 +84,7 @@ export async function listTopicCopies(store: ObjectStore, deps: BackupDeps, topi
       }
     })
   const drops = index.drops.filter((it) => selects(it.name)).map((it) => withCommand(it, store.url))
-  return { topics, drops, unreadable: [...unreadable, ...index.unreadable] }
+  return { topics, drops, unreadable: [...unreadable, ...index.unreadable], encrypted: index.closed.map((it) => it.id) }
 }
 
 export function checkListed({ url }: Repository, listed: readonly string[], ids: readonly string[]): void {

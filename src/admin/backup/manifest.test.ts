@@ -79,7 +79,7 @@ test('an edited manifest with valid checksums is refused with the field that is 
 })
 
 test('a newer format and a renamed manifest are refused', () => {
-  assert.throws(() => decodeManifest(Buffer.from('odradek-backup 3'), id, 'm'), { code: 'UNSUPPORTED_VERSION', message: /newer release/ })
+  assert.throws(() => decodeManifest(Buffer.from('odradek-backup 4'), id, 'm'), { code: 'UNSUPPORTED_VERSION', message: /newer release/ })
   assert.throws(() => decodeManifest(encodeManifest(manifest), id.replace('abcd', 'ffff'), 'm'), /renamed/)
 })
 

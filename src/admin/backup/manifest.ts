@@ -4,6 +4,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
 import { sum } from '../../base/lists.ts'
+import type { Entropy } from '../../base/ports.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { version as odradekVersion } from '../../base/version.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -12,11 +13,14 @@ import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
 import type { FinishedRange } from '../../protocol/finished-ranges.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { isBackupId, runOfObject } from './keys.ts'
+import { outlineOf } from './outline.ts'
 import type { Encryption, RecordCipher } from './record-cipher.ts'
 import { type ClusterSettings, type Configs, configsSchema, encryptedSchema, objectOf, settingsSchema } from './settings-format.ts'
 
-/** The format of new files. All earlier ones are read. */
-export const formatVersion = 2
+/** The format of encrypted manifests and checkpoints. All earlier ones are read. */
+export const formatVersion = 3
+/** The format of all other new files, which earlier releases can read too. */
+export const plainFormatVersion = 2
 /** Below the longest string that Node supports. It holds about two million objects. */
 const contentBytesMax = 480 * 1024 ** 2
 
@@ -164,6 +168,8 @@ interface OmissionDetail {
 }
 
 export interface Manifest extends Lineage {
+  /** The reader lacks the key, so this is only the readable part of the manifest; see outline.ts. */
+  readonly isOutline?: true | undefined
   readonly version: number
   readonly id: string
   readonly clusterId: string
@@ -259,48 +265,125 @@ export function sha256Of(bytes: Buffer | string): string {
   return createHash('sha256').update(bytes).digest('hex')
 }
 
-/** Refuses a manifest that could not be read back. */
-export function encodeManifest(manifest: Manifest, cipher?: RecordCipher | null, kind: 'manifest' | 'checkpoint' = 'manifest'): Buffer {
+export type ManifestKind = 'manifest' | 'checkpoint'
+
+/** The keys of a reader. */
+export interface Keyring {
+  /** Null if the reader lacks that key. */
+  open(encryption: Encryption): RecordCipher | null
+}
+
+/** The fields of a header that can have names. */
+type HeaderSecrets = Pick<BackupSummary, 'selection' | 'worseThan'>
+
+/** The further fields of an encrypted file's header. */
+interface EncryptedHeader {
+  readonly encryption: Encryption
+  /** The encrypted `HeaderSecrets`, in Base64. */
+  readonly secrets: string
+  /** The content is the outline, followed by the encrypted manifest. */
+  readonly outlineBytes: number
+}
+
+/** Stores it readable. Refuses a manifest that could not be read back. */
+export function encodeManifest(manifest: Manifest): Buffer {
+  checkWritable(manifest)
+  return encodeFile(plainFormatVersion, summaryOf(manifest), compress(manifest.id, manifest))
+}
+
+/** Leaves only the outline readable. */
+export function encryptManifest(manifest: Manifest, cipher: RecordCipher, entropy: Entropy, kind: ManifestKind = 'manifest'): Buffer {
+  checkWritable(manifest)
+  const { id, selection, worseThan } = manifest
+  const outline = outlineOf(manifest, cipher)
+  const readable = compress(id, outline)
+  const secrets: HeaderSecrets = { selection, worseThan }
+  const header: BackupSummary & EncryptedHeader = {
+    ...summaryOf(outline),
+    encryption: cipher.encryption,
+    secrets: cipher.encrypt(Buffer.from(JSON.stringify(secrets)), 'header', entropy).toString('base64'),
+    outlineBytes: readable.length,
+  }
+  const content = Buffer.concat([readable, cipher.encrypt(compress(id, manifest), 'content', entropy)])
+  return encodeFile(formatVersion, header, content, (line) => cipher.macOf(kind, line))
+}
+
+function checkWritable(manifest: Manifest): void {
   const problem = manifestProblem(manifest)
   if (problem !== null) throw new AdminError('INVALID_ARGUMENT', `Cannot write backup ${manifest.id}: ${problem}.`)
-  return encodeFile(summaryOf(manifest), manifest, (line) => cipher?.macOf(kind, line))
 }
 
-/** The MAC is the last field of the header. It covers the rest of that line, and so the content's checksum. */
-export function checkMac(bytes: Buffer, id: string, name: string, cipher: RecordCipher, kind: 'manifest' | 'checkpoint'): void {
-  const [, start, mac] = /^(.*),"mac":"([0-9a-f]{64})"\}$/s.exec(split(bytes, id, name).line) ?? []
-  if (mac === undefined || !timingSafeEqual(Buffer.from(mac), Buffer.from(cipher.macOf(kind, `${start}}`))))
-    throw damaged(name, "it fails authentication with the backup's key, so it was changed after the backup")
-}
-
-/** Like the other decoders, it throws CORRUPT_MESSAGE or UNSUPPORTED_VERSION. `name` is the file's name in these errors. */
-export function decodeManifest(bytes: Buffer, id: string, name: string): Manifest {
-  const content = contentOf(bytes, id, name)
-  const problem = manifestProblem(content)
-  if (problem !== null) throw damaged(name, problem)
-  const manifest = content as Manifest
-  const header: Record<string, unknown> = { ...decodeSummary(bytes, id, name) }
+/**
+ * Authenticates the file if `keys` has its key. Without that key, an encrypted file gives only its outline.
+ * Like the other decoders, it throws CORRUPT_MESSAGE or UNSUPPORTED_VERSION. `name` is the file's name in these errors.
+ */
+export function decodeManifest(bytes: Buffer, id: string, name: string, keys?: Keyring, kind: ManifestKind = 'manifest'): Manifest {
+  const file = split(bytes, id, name)
+  const content = checkedContent(file)
+  const { summary, encrypted, cipher } = openHeader(file, keys, kind)
+  const manifest = encrypted === null ? checked(parse(content, name), name) : openContent(content, name, encrypted, cipher)
+  const header: Record<string, unknown> = { ...summary }
   const differing = Object.entries(summaryOf(manifest)).find(([field, it]) => JSON.stringify(it) !== JSON.stringify(header[field]))
   if (differing !== undefined) throw damaged(name, `its header and its content differ in ${differing[0]}`)
+  // Format 2 names the key only in its content.
+  if (encrypted === null && manifest.encryption !== undefined) {
+    const earlierCipher = keys?.open(manifest.encryption)
+    if (earlierCipher?.needsMac(manifest.encryption)) checkMac(file, earlierCipher, kind)
+  }
   return manifest
 }
 
-/** `bytes` may end after the header. */
-export function decodeSummary(bytes: Buffer, id: string, name: string): BackupSummary {
-  const { header } = split(bytes, id, name)
-  const path = invalidPath(summarySchema, header)
+/** `bytes` may end after the header. Without the key, the names in an encrypted header stay hidden. */
+export function decodeSummary(bytes: Buffer, id: string, name: string, keys?: Keyring, kind: ManifestKind = 'manifest'): BackupSummary {
+  return openHeader(split(bytes, id, name), keys, kind).summary
+}
+
+function openHeader(file: StoredFile, keys: Keyring | undefined, kind: ManifestKind) {
+  const { header, name } = file
+  const isEncrypted = file.version > plainFormatVersion
+  const path = invalidPath(summarySchema, header) ?? (isEncrypted ? invalidPath(encryptedHeaderSchema, header) : null)
   if (path !== null) throw damaged(name, `the field header${path} is invalid`)
-  const { contentSha256: _, mac: _mac, ...summary } = header
-  return summary as unknown as BackupSummary
+  const { contentSha256: _, mac: _mac, encryption, secrets, outlineBytes, ...rest } = header
+  const summary = rest as unknown as BackupSummary
+  const encrypted = isEncrypted ? ({ encryption, secrets, outlineBytes } as EncryptedHeader) : null
+  const cipher = encrypted && keys?.open(encrypted.encryption)
+  if (!cipher) return { summary, encrypted, cipher: null }
+  checkMac(file, cipher, kind)
+  const opened = JSON.parse(decrypted(Buffer.from(encrypted.secrets, 'base64'), name, cipher, 'header').toString()) as HeaderSecrets
+  return { summary: { ...summary, ...opened }, encrypted, cipher }
+}
+
+function openContent(content: Buffer, name: string, { encryption, outlineBytes }: EncryptedHeader, cipher: RecordCipher | null): Manifest {
+  if (cipher !== null) return checked(parse(decrypted(content.subarray(outlineBytes), name, cipher, 'content'), name), name)
+  // An outline is not authenticated, so it must not name a key that the reader has.
+  return { ...checked(parse(content.subarray(0, outlineBytes), name), name, true), encryption }
+}
+
+function checked(content: unknown, name: string, isOutline = false): Manifest {
+  const problem = manifestProblem(content, isOutline)
+  if (problem !== null) throw damaged(name, problem)
+  return content as Manifest
+}
+
+function decrypted(stored: Buffer, name: string, cipher: RecordCipher, part: 'header' | 'content'): Buffer {
+  const plain = cipher.decrypt(stored, part)
+  if (plain === null) throw changed(name)
+  return plain
+}
+
+/** The MAC is the last field of the header. It covers the rest of that line, and so the content's checksum. */
+function checkMac({ line, name }: StoredFile, cipher: RecordCipher, kind: ManifestKind): void {
+  const [, start, mac] = /^(.*),"mac":"([0-9a-f]{64})"\}$/s.exec(line) ?? []
+  if (mac === undefined || !timingSafeEqual(Buffer.from(mac), Buffer.from(cipher.macOf(kind, `${start}}`)))) throw changed(name)
 }
 
 /** The keys of the earlier objects that a run may use. */
 export function encodeReusedKeys(id: string, keys: readonly string[]): Buffer {
-  return encodeFile({ id }, [...new Set(keys)])
+  return encodeFile(plainFormatVersion, { id }, compress(id, [...new Set(keys)]))
 }
 
 export function decodeReusedKeys(bytes: Buffer, id: string, name: string): readonly string[] {
-  const keys = contentOf(bytes, id, name)
+  const keys = parse(checkedContent(split(bytes, id, name)), name)
   if (!v.is(v.array(objectKeySchema), keys)) throw damaged(name, 'it is not a list of object keys')
   return keys
 }
@@ -311,11 +394,14 @@ export function headerEnd(bytes: Buffer): number {
   return at < 0 ? -1 : at + 1
 }
 
-function encodeFile(header: { readonly id: string }, content: unknown, macOf?: (line: string) => string | undefined): Buffer {
-  const compressed = gzipSync(jsonWithinLimit(header.id, content), { level: 1 })
-  const fields = { ...header, contentSha256: sha256Of(compressed) }
+function encodeFile(version: number, header: { readonly id: string }, content: Buffer, macOf?: (line: string) => string): Buffer {
+  const fields = { ...header, contentSha256: sha256Of(content) }
   const line = JSON.stringify({ ...fields, mac: macOf?.(JSON.stringify(fields)) })
-  return Buffer.concat([Buffer.from(`odradek-backup ${formatVersion} ${sha256Of(line)}\n${line}\n`), compressed])
+  return Buffer.concat([Buffer.from(`odradek-backup ${version} ${sha256Of(line)}\n${line}\n`), content])
+}
+
+function compress(id: string, content: unknown): Buffer {
+  return gzipSync(jsonWithinLimit(id, content), { level: 1 })
 }
 
 function jsonWithinLimit(id: string, content: unknown): Buffer {
@@ -327,6 +413,8 @@ function jsonWithinLimit(id: string, content: unknown): Buffer {
   }
   throw new AdminError('INVALID_ARGUMENT', `The manifest of backup ${id} exceeds ${contentBytesMax} bytes. Back up fewer topics at once.`)
 }
+
+type StoredFile = ReturnType<typeof split>
 
 function split(bytes: Buffer, id: string, name: string) {
   const [start = '', version] = /^odradek-backup ([1-9]\d{0,8})\b/.exec(bytes.toString('latin1', 0, 32)) ?? []
@@ -342,12 +430,15 @@ function split(bytes: Buffer, id: string, name: string) {
   const header = checksum === ` ${sha256Of(line)}` ? jsonObjectOf(line) : null
   if (header === null) throw damaged(name, 'its header does not match its checksum')
   if (header['id'] !== id) throw damaged(name, 'it was renamed, and its header has another id')
-  return { header, line, compressed: bytes.subarray(end) }
+  return { name, version: Number(version), header, line, content: bytes.subarray(end) }
 }
 
-function contentOf(bytes: Buffer, id: string, name: string): unknown {
-  const { header, compressed } = split(bytes, id, name)
-  if (sha256Of(compressed) !== header['contentSha256']) throw damaged(name, 'its content does not match its checksum')
+function checkedContent({ name, header, content }: StoredFile): Buffer {
+  if (sha256Of(content) !== header['contentSha256']) throw damaged(name, 'its content does not match its checksum')
+  return content
+}
+
+function parse(compressed: Buffer, name: string): unknown {
   try {
     return JSON.parse(gunzipSync(compressed, { maxOutputLength: contentBytesMax }).toString())
   } catch {
@@ -357,6 +448,10 @@ function contentOf(bytes: Buffer, id: string, name: string): unknown {
 
 function damaged(name: string, problem: string): AdminError {
   return new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
+}
+
+function changed(name: string): AdminError {
+  return damaged(name, "it fails authentication with the backup's key, so it was changed after the backup")
 }
 
 /** The path from `value` to its first invalid part, or null. */
@@ -401,6 +496,13 @@ const summarySchema = objectOf<BackupSummary>({
   sizeBytes: count,
   omissionCount: count,
 })
+const encryptionSchema = objectOf<Encryption>({
+  salt: text,
+  check: text,
+  wrappedKey: v.optional(encryptedSchema),
+  hasMac: v.optional(flag),
+})
+const encryptedHeaderSchema = objectOf<EncryptedHeader>({ encryption: encryptionSchema, secrets: text, outlineBytes: count })
 const objectSchema = objectOf<BackupObject>({
   key: objectKeySchema,
   sizeBytes: integer(1),
@@ -462,9 +564,8 @@ const dropSchema = objectOf<StoredDrop>({
 const manifestSchema = objectOf<Manifest>({
   ...commonFields,
   version: integer(1, formatVersion),
-  encryption: v.optional(
-    objectOf<Encryption>({ salt: text, check: text, wrappedKey: v.optional(encryptedSchema), hasMac: v.optional(flag) }),
-  ),
+  isOutline: v.optional(v.literal(true)),
+  encryption: v.optional(encryptionSchema),
   settings: settingsSchema,
   topics: v.array(topicSchema),
   groupOffsets: v.array(groupOffsetSchema),
@@ -476,16 +577,17 @@ const manifestSchema = objectOf<Manifest>({
   drops: v.optional(v.array(dropSchema)),
 })
 
-function manifestProblem(value: unknown): string | null {
+function manifestProblem(value: unknown, isOutline = false): string | null {
   const path = invalidPath(manifestSchema, value)
   if (path !== null) return `the field manifest${path} is invalid`
-  const { topics } = value as Manifest
+  const { topics, isOutline: isMarked = false } = value as Manifest
+  if (isMarked !== isOutline) return 'the field manifest.isOutline is invalid'
   const names = new Set<string>()
   for (const { name, partitions } of topics) {
     if (names.has(name)) return `topic ${name} appears twice`
     if (partitions.length === 0) return `topic ${name} has no partitions`
     names.add(name)
-    const at = partitions.findIndex((it) => !isInOrder(it))
+    const at = partitions.findIndex((it) => !isOutline && !isInOrder(it))
     if (at >= 0) return `the offsets of ${name}-${at} are out of order`
   }
   return null

@@ -7,8 +7,9 @@ import { test } from 'node:test'
 import { encrypt } from '../../network/security/passphrase-encryption.ts'
 import { catalogKey } from './keys.ts'
 import { Location, orders } from './location-fixture.test.ts'
-import { encodeManifest, type Manifest, objectsOf, sha256Of } from './manifest.ts'
+import { encodeManifest, encryptManifest, headerEnd, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { checkPassphrase, cipherOf } from './passphrase.ts'
+import { planPrune } from './prune.ts'
 import { RecordCipher } from './record-cipher.ts'
 import { Repository } from './repository.ts'
 import { BackupRun } from './run.ts'
@@ -136,15 +137,15 @@ test('an edited manifest is not authenticated, and no run copies from it', async
   const at = new Location()
   const first = await at.backUp(encrypted)
   const last = await at.backUp({ ...encrypted, selection: ['orders'] })
-  const cipher = cipherOf(last, 'first')
-  assert.ok(last.encryption)
-  const { salt, check, wrappedKey } = last.encryption
-  const [, line = ''] = encodeManifest(last, cipher).toString().split('\n')
+  const cipher = cipherOf(last, 'first') ?? assert.fail()
+  const { entropy } = at.deps.ports
+  const { salt, check, wrappedKey } = cipher.encryption
+  const [, line = ''] = encryptManifest(last, cipher, entropy).toString().split('\n')
   const { mac } = JSON.parse(line) as { mac: string }
   const keepingMac = Object.assign(cipherOf(last, 'first') ?? assert.fail(), { macOf: () => mac })
   const edits = [
-    [encodeManifest({ ...last, excluded: ['added'] }, keepingMac), /fails authentication/],
-    [encodeManifest(last, cipher, 'checkpoint'), /fails authentication/],
+    [encryptManifest({ ...last, excluded: ['added'] }, keepingMac, entropy), /fails authentication/],
+    [encryptManifest(last, cipher, entropy, 'checkpoint'), /fails authentication/],
     [encodeManifest({ ...last, encryption: { salt, check, wrappedKey } }), /fails authentication/],
     [encodeManifest({ ...last, encryption: { salt, check } }), /Not authenticated/],
     [encodeManifest({ ...last, encryption: undefined }), /Not authenticated/],
@@ -156,6 +157,60 @@ test('an edited manifest is not authenticated, and no run copies from it', async
     assert.match(unreadable[0]?.message ?? warnings.join(), finding)
     assert.deepEqual((await at.run(at.start(encrypted))).previous(orders, 0), first.topics[0]?.partitions[0])
   }
+})
+
+test('a changed byte anywhere in an encrypted manifest is damage, also if the checksums match', async () => {
+  const at = new Location()
+  const { id } = await at.backUp({ ...encrypted, selection: ['orders'] })
+  const original = await at.run(at.store.get(catalogKey(id, 'manifest')))
+  const header = JSON.parse(original.toString().split('\n')[1] ?? '') as { outlineBytes: number; encryption: object }
+  const content = original.subarray(headerEnd(original))
+  const forge = (fields: object, bytes = content): void => {
+    const line = JSON.stringify({ ...header, ...fields, contentSha256: sha256Of(bytes) })
+    replace(at, id, Buffer.concat([Buffer.from(`odradek-backup 3 ${sha256Of(line)}\n${line}\n`), bytes]))
+  }
+  const problem = async (passphrase: string) => (await verify(at, passphrase)).unreadable[0]?.message ?? 'intact'
+  forge({})
+  assert.equal(await problem('first'), 'intact')
+  for (const position of [20, header.outlineBytes + 30, content.length - 1]) {
+    const changed = Buffer.from(content)
+    changed.writeUInt8(changed.readUInt8(position) ^ 1, position)
+    replace(at, id, Buffer.concat([original.subarray(0, headerEnd(original)), changed]))
+    assert.match(await problem(''), /does not match its checksum/)
+    forge({}, changed)
+    assert.match(await problem('first'), /fails authentication/)
+  }
+  for (const fields of [{ selection: null }, { secrets: '' }, { outlineBytes: 0 }, { mac: undefined }]) {
+    forge(fields)
+    assert.match(await problem('first'), /fails authentication/)
+  }
+  forge({ encryption: undefined })
+  assert.match(await problem('first'), /header.encryption is invalid/)
+
+  // The outline of a header with another key must not pass as the backup.
+  forge({ encryption: { ...header.encryption, check: '' } })
+  const outline = await at.run(new Repository(at.store, at.deps).withPassphrase('first').readManifest(id))
+  assert.throws(() => cipherOf(outline, 'first'), /does not open/)
+  replace(at, id, encodeManifest({ ...outline, isOutline: undefined, topics: [] }))
+  assert.equal((await verify(at)).authenticated.length, 0)
+})
+
+test('a series of chosen topics goes on under a new key, and prune keeps the last backup of the old key within its reach', async () => {
+  const at = new Location()
+  const series = { ...encrypted, selection: ['orders'] }
+  const changed = { ...series, passphrase: 'second', isNewPassphrase: true }
+  const backups: Manifest[] = []
+  for (const options of [series, series, changed, changed, changed]) backups.push(await at.backUp(options))
+  assert.deepEqual(
+    backups.map((it) => [it.worseThan, it.drops, it.formerTopics]),
+    backups.map(() => [[], [], []]),
+  )
+  const ids = backups.map((it) => it.id)
+  const daily = await at.run(planPrune(at.store, at.deps, { keepDaily: 1 }))
+  assert.deepEqual(daily.kept, [ids[1], ids[4]])
+  assert.match(daily.warnings.join(), /the last one with its key/)
+  const last = await at.run(planPrune(at.store, at.deps, { keepLast: 1 }))
+  assert.deepEqual([last.kept, last.lastCopies], [[ids[4]], []])
 })
 
 test('with the old passphrase, a new one needs no full copy, also after an interrupted change', async () => {

@@ -22,9 +22,9 @@ import { isWorse, readBackups, type Series, seriesOf } from './series.ts'
 import { readSummaries, type UnreadableBackup } from './summaries.ts'
 
 export interface PassphraseOptions {
-  /** Encrypts the records, and the users' credentials, which are left out without it. */
+  /** Encrypts the backup. The users' credentials are left out without it. */
   readonly passphrase?: string | undefined
-  /** False leaves the records readable, and the series may then run without a passphrase. True demands a passphrase. */
+  /** False leaves all but the credentials readable, and the series may then run without a passphrase. True demands a passphrase. */
   readonly encrypts?: boolean | undefined
   /** Accepts a passphrase that does not open the previous backup. */
   readonly isNewPassphrase?: boolean | undefined
@@ -182,11 +182,18 @@ function wrongPassphrase({ id }: Manifest): AdminError {
 /** Null for plain records. Throws if the passphrase is missing or wrong. */
 export function cipherOf({ id, encryption }: Manifest, passphrase: string | undefined): RecordCipher | null {
   if (encryption === undefined) return null
-  const remedy = 'Pass --passphrase-file with the passphrase of the backup.'
-  if (!passphrase) throw refusal(`Backup ${id} is encrypted. ${remedy}`)
   const cipher = RecordCipher.open(passphrase, encryption)
-  if (cipher === null) throw refusal(`The passphrase does not open backup ${id}. ${remedy}`)
+  if (cipher === null) throw refusal(closedText([id], passphrase))
   return cipher
+}
+
+/** Explains why a command cannot read these encrypted backups. */
+export function closedText(ids: readonly string[], passphrase: string | undefined): string {
+  const [noun, verb] = ids.length === 1 ? ['backup', 'is'] : ['backups', 'are']
+  const problem = passphrase
+    ? `The passphrase does not open ${noun} ${abbreviated(ids)}`
+    : `B${noun.slice(1)} ${abbreviated(ids)} ${verb} encrypted`
+  return `${problem}. Pass --passphrase-file with the passphrase of the ${noun}.`
 }
 
 /** With a passphrase, it does not stop at a header that denies the encryption, because that header may be forged. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
+import { NO_UUID } from '../../base/units.ts'
 import { assertReplaced, choosePrune, type PruneFacts } from './prune-choice.ts'
 import { dayMs, type Described, described, factsOf } from './retention-fixture.test.ts'
 import type { CopyState, Retention } from './retention.ts'
@@ -80,6 +81,23 @@ test('the backup of dropped records stays like a last copy, and is named when it
   assert.deepEqual(after('9.1 a, 9.2 a, 9.3 a', { keepLast: 1 }, 'gone'), ['C', 0])
   assert.deepEqual(choose('1 a, 2 a, 3 a', { namedIds: ['B'], drops: [drop] }).lostDrops, [drop])
   assert.deepEqual(after('9.1 b, 9.2 b damaged, 9.3 b', { keepDaily: 1 }), ['C', 1])
+})
+
+test('the backup of dropped records stays although the topic has no id, and another name there', () => {
+  const drop = { name: 'hidden', topicId: NO_UUID, clusterId: 'east', kind: 'records', holderId: 'B', foundIn: 'C', foundAt: 0 }
+  assert.deepEqual(choose('9.1 a, 9.2 a, 9.3 a', { retention: { keepDaily: 1 }, drops: [drop] }).kept, ['B', 'C'])
+})
+
+test('the last backup of a key stays within the reach of the options', () => {
+  const kept = (text: string, retention: Retention, ...keyIds: (string | undefined)[]) => {
+    const backups = described(text).map((it, index) => ({ ...it, keyId: keyIds[index] }))
+    const { keeps } = choosePrune(factsOf(backups, retention, 100 * dayMs))
+    return keeps.flatMap((it) => (it.kind === 'last-of-key' ? it.id : [])).join('')
+  }
+  const day = '9.1 a, 9.2 a, 9.3 a, 9.4 a, 9.5 a'
+  assert.equal(kept(day, { keepDaily: 1 }, undefined, 'old', 'old', 'new', undefined), 'CD')
+  assert.equal(kept(day, { keepLast: 2 }, 'old', 'old', 'old', 'new', 'new'), '')
+  assert.equal(kept('9.1 a, 9.2 a <A, 9.3 a <A', { keepDaily: 1 }, 'old', 'old', 'new'), 'B')
 })
 
 test('the assertion notices the removal of a backup that no later one replaces', () => {

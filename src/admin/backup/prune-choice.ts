@@ -5,7 +5,7 @@
 // Each topic that loses its last usable copy is named, and so is each drop of records that loses its backup, and each topic whose
 // deleted records may go without a drop. An id overrides every reason, so it can remove the last good backup.
 import { assert } from '../../base/assert.ts'
-import type { Millis, Timestamp } from '../../base/units.ts'
+import { type Millis, NO_UUID, type Timestamp } from '../../base/units.ts'
 import { topicKey } from './drops.ts'
 import { type BackupSummary, dropsTopic, type LastCopy, type StoredDrop } from './manifest.ts'
 import { hasRetention, type Keep, reasonsToKeep, type RetentionFacts, stateOf, type StoredBackup } from './retention.ts'
@@ -88,7 +88,9 @@ function copiesOf(drops: readonly StoredDrop[], { topics }: PruneFacts): Retenti
   return drops.flatMap((drop) => {
     const all = copies.get(topicKey(drop, drop))
     // Stryker disable next-line ArrayDeclaration: an entry without copies keeps nothing
-    return all === undefined ? [] : { name: drop.name, copies: { ids: () => all.ids().filter((id) => id <= drop.holderId) } }
+    const known = all === undefined ? [] : [{ ids: () => all.ids().filter((id) => id <= drop.holderId) }]
+    // Without a topic id, nothing links a hidden name to the topic's name in a backup with another key or format.
+    return [...known, ...(drop.topicId === NO_UUID ? [{ ids: () => [drop.holderId] }] : [])].map((it) => ({ name: drop.name, copies: it }))
   })
 }
 

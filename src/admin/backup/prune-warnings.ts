@@ -26,6 +26,8 @@ function warningOf(keep: Keep, isFirstReason: boolean): string | null {
       return `Backup ${id} does not count as a kept backup, because ${doubtText(id, keep.doubt)}.`
     case 'last-whole':
       return stays(', because it is the last one without unreadable partitions.')
+    case 'last-of-key':
+      return stays(' as long as the --keep options reach, because it is the last one with its key, and may have dropped records.')
     case 'topics-unknown':
       return stays(`, because its topics are unknown. ${keep.message}`)
     case 'overlooked-loss':

@@ -127,7 +127,7 @@ test('no object is deleted while the folder of the manifests is missing', async 
 })
 
 test('an unreadable manifest or a newer format stops the deletion of objects until it is removed by id', async () => {
-  for (const text of ['garbage', 'odradek-backup 3 x']) {
+  for (const text of ['garbage', 'odradek-backup 4 x']) {
     const at = new Location()
     const [a] = [await at.backUp(), await at.backUp({ isFull: true })]
     await at.run(at.store.put(catalogKey(a.id, 'manifest'), Buffer.from(text)))

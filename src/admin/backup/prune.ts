@@ -50,9 +50,9 @@ export interface PrunePlan {
 
 type Choice = Pick<PrunePlan, 'removed' | 'kept' | 'abandonedRuns' | 'lastCopies' | 'lostDrops' | 'trimmedTopics' | 'warnings'>
 
-/** Changes nothing. */
-export async function planPrune(store: ObjectStore, deps: BackupDeps, options: PruneOptions = {}): Promise<PrunePlan> {
-  const repository = new Repository(store, deps)
+/** Changes nothing. The passphrase shows the names in encrypted backups. It is no option, because the plan and its options are printed. */
+export async function planPrune(store: ObjectStore, deps: BackupDeps, options: PruneOptions = {}, passphrase?: string): Promise<PrunePlan> {
+  const repository = new Repository(store, deps).withPassphrase(passphrase)
   const { keepLast = 1, keepDaily = 1, keepMonthly = 1, keepWithinMs = 0, ids = [] } = options
   if ([keepLast, keepDaily, keepMonthly].some((it) => !Number.isInteger(it) || it < 1))
     throw new AdminError('INVALID_ARGUMENT', 'The number of backups to keep must be at least 1.')
@@ -65,8 +65,8 @@ export async function planPrune(store: ObjectStore, deps: BackupDeps, options: P
 }
 
 /** Removes only the planned backups and runs that the options still select. Returns what it did. */
-export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: PrunePlan): Promise<PrunePlan> {
-  const repository = new Repository(store, deps)
+export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: PrunePlan, passphrase?: string): Promise<PrunePlan> {
+  const repository = new Repository(store, deps).withPassphrase(passphrase)
   const catalog = await repository.catalog()
   const choice = await choose(repository, catalog, plan.options, plan)
   const { removed } = choice

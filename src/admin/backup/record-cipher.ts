@@ -1,9 +1,10 @@
-// Encrypts the objects of a backup, and authenticates its manifest. See docs/internals/backup-format.md.
+// Encrypts the objects and the manifest of a backup, and authenticates the manifest's header. See docs/internals/backup-format.md.
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { freeMemory } from '../../base/free-memory.ts'
 import type { Entropy } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { decrypt, deriveKey, encrypt, type Encrypted } from '../../network/security/passphrase-encryption.ts'
+import { hiddenNameOf } from './hidden-names.ts'
 
 const saltBytes = 24
 const tagBytes = 16
@@ -30,6 +31,9 @@ interface OffsetRange {
   readonly baseOffset: Offset
   readonly nextOffset: Offset
 }
+
+/** The place of encrypted bytes, so that they cannot pass as others: the offsets of a piece, or a part of a manifest. */
+type Place = OffsetRange | 'header' | 'content'
 
 export class RecordCipher {
   readonly encryption: Encryption
@@ -72,19 +76,23 @@ export class RecordCipher {
     return hasMac === true || wrappedKey !== undefined || this.key().length === randomKeyBytes
   }
 
-  encrypt(plain: Buffer, range: OffsetRange, entropy: Entropy): Buffer {
+  hideName(name: string): string {
+    return hiddenNameOf(this.derive('name', Buffer.from(name)))
+  }
+
+  encrypt(plain: Buffer, place: Place, entropy: Entropy): Buffer {
     const salt = drawBytes(entropy, saltBytes)
-    const cipher = createCipheriv('aes-256-gcm', this.derive('object', salt), nonce).setAAD(associatedData(range))
+    const cipher = createCipheriv('aes-256-gcm', this.derive('object', salt), nonce).setAAD(associatedData(place))
     const data = cipher.update(plain)
     const stored = Buffer.concat([salt, data, cipher.final(), cipher.getAuthTag()])
     freeMemory(data)
     return stored
   }
 
-  /** Null if the object was changed, or has another key or range. */
-  decrypt(stored: Buffer, range: OffsetRange): Buffer | null {
+  /** Null if the object was changed, or has another key or place. */
+  decrypt(stored: Buffer, place: Place): Buffer | null {
     if (stored.length < saltBytes + tagBytes) return null
-    const decipher = this.decipherOf(stored).setAAD(associatedData(range)).setAuthTag(stored.subarray(-tagBytes))
+    const decipher = this.decipherOf(stored).setAAD(associatedData(place)).setAuthTag(stored.subarray(-tagBytes))
     const plain = decipher.update(stored.subarray(saltBytes, -tagBytes))
     try {
       decipher.final()
@@ -94,7 +102,7 @@ export class RecordCipher {
     }
   }
 
-  private derive(label: 'check' | 'object' | 'header', bytes: Buffer): Buffer {
+  private derive(label: 'check' | 'object' | 'header' | 'name', bytes: Buffer): Buffer {
     return createHmac('sha256', this.key()).update(label).update(bytes).digest()
   }
 
@@ -108,8 +116,8 @@ function unwrap(wrappedKey: Encrypted, passphrase: string): Buffer | null {
   return labeled?.indexOf(keyLabel) === 0 ? labeled.subarray(keyLabel.length) : null
 }
 
-function associatedData({ baseOffset, nextOffset }: OffsetRange): Buffer {
-  return Buffer.from(`${baseOffset} ${nextOffset}`)
+function associatedData(place: Place): Buffer {
+  return Buffer.from(typeof place === 'string' ? place : `${place.baseOffset} ${place.nextOffset}`)
 }
 
 function drawBytes(entropy: Entropy, length: number): Buffer {

@@ -50,7 +50,7 @@ test('list reads only headers, and names unreadable manifests and unfinished run
   const long = Array.from({ length: 1_000 }, (_, index) => `pattern-${index}`)
   const [a, b, c] = [await at.backUp({ selection: long }), await at.backUp(), await at.backUp()]
   at.bucket.damage(catalogKey(b.id, 'manifest'), 'corrupted', 0.1)
-  await at.run(at.store.put(catalogKey(c.id, 'manifest'), Buffer.from('odradek-backup 3 x')))
+  await at.run(at.store.put(catalogKey(c.id, 'manifest'), Buffer.from('odradek-backup 4 x')))
   const large = await at.run(at.start({ isFull: true }))
   const written = await at.run(Promise.all(long.slice(0, 200).map((it) => large.putObject(Buffer.from(it), 0, 1))))
   const partitions = written.map((it) => ({ logStartOffset: 0, endOffset: 1, objects: [it], abortedMarkers: [], continuation: null }))

@@ -18,12 +18,13 @@ import {
 import {
   type BackupObject,
   type BackupSummary,
-  checkMac,
   decodeManifest,
   decodeReusedKeys,
   decodeSummary,
   headerEnd,
+  type Keyring,
   type Manifest,
+  type ManifestKind,
   sha256Of,
 } from './manifest.ts'
 import { PackCache } from './packs.ts'
@@ -79,9 +80,12 @@ export class Repository {
   readonly requests: RetryingStore
   /** The key of the backup in use. Without it, reads return an encrypted object as it is stored. */
   cipher: RecordCipher | null
-  /** `readManifest` authenticates each file that this passphrase opens, and each that names the key of `cipher`. */
+  /** Reads decrypt and authenticate each manifest that this passphrase opens, and each that names the key of `cipher`. */
   passphrase: string | undefined
   private readonly store: ObjectStore
+  private readonly keys: Keyring = {
+    open: (it) => (it.salt === this.cipher?.encryption.salt ? this.cipher : RecordCipher.open(this.passphrase, it)),
+  }
   private readonly packs = new PackCache((key) => this.store.get(key))
 
   constructor(store: ObjectStore, deps: BackupDeps, cipher: RecordCipher | null = null) {
@@ -91,6 +95,11 @@ export class Repository {
     this.deps = deps
     this.cipher = cipher
     this.requests = new RetryingStore(this.store, deps, backupRetries)
+  }
+
+  withPassphrase(passphrase: string | undefined): this {
+    this.passphrase = passphrase
+    return this
   }
 
   /** Reads the same location, but rejects an unreadable object soon instead of waiting as for an outage. */
@@ -145,25 +154,20 @@ export class Repository {
     return stored
   }
 
-  async readManifest(id: string, kind: 'manifest' | 'checkpoint' = 'manifest'): Promise<Manifest> {
+  /** Returns only the outline of an encrypted manifest whose key is missing. */
+  async readManifest(id: string, kind: ManifestKind = 'manifest'): Promise<Manifest> {
     if (!isBackupId(id)) throw new AdminError('INVALID_ARGUMENT', `${id} is not a backup id. "odradek backup list" shows the ids.`)
-    return this.read(catalogKey(id, kind), (bytes, name) => {
-      const manifest = decodeManifest(bytes, id, name)
-      const { encryption } = manifest
-      const cipher = encryption?.salt === this.cipher?.encryption.salt ? this.cipher : RecordCipher.open(this.passphrase, encryption)
-      if (encryption && cipher?.needsMac(encryption)) checkMac(bytes, id, name, cipher, kind)
-      return manifest
-    })
+    return this.read(catalogKey(id, kind), (bytes, name) => decodeManifest(bytes, id, name, this.keys, kind))
   }
 
   /** Downloads only the header. `sizeBytes` is from the catalog. */
-  async readSummary(id: string, sizeBytes: number, kind: 'manifest' | 'checkpoint' = 'manifest'): Promise<BackupSummary> {
+  async readSummary(id: string, sizeBytes: number, kind: ManifestKind = 'manifest'): Promise<BackupSummary> {
     const key = catalogKey(id, kind)
     const download = async (): Promise<Buffer> => {
       const start = sizeBytes > headerBytes ? await this.store.get(key, { start: 0, length: headerBytes }) : null
       return start !== null && headerEnd(start) >= 0 ? start : this.store.get(key)
     }
-    return this.read(key, (bytes, name) => decodeSummary(bytes, id, name), download)
+    return this.read(key, (bytes, name) => decodeSummary(bytes, id, name, this.keys, kind), download)
   }
 
   readText(key: string): Promise<string> {

@@ -23,8 +23,8 @@ import { detectingUnreadable } from './damage.ts'
 import { findHoles, holesOf, holeWarnings, missingObjectFindings } from './holes.ts'
 import { backupIdOfOrigin, originPrefix } from './keys.ts'
 import { type BackupGroupOffset, type BackupTopic, type Manifest, objectsOf, sourceTopicIdOf } from './manifest.ts'
-import { cipherOf, isEncryptedLocation, unauthenticatedText } from './passphrase.ts'
-import type { RecordCipher } from './record-cipher.ts'
+import { cipherOf, closedText, isEncryptedLocation, unauthenticatedText } from './passphrase.ts'
+import { RecordCipher } from './record-cipher.ts'
 import type { BackupHole, RestoredPartition } from './read-batches.ts'
 import { Repository } from './repository.ts'
 import { deletingKeys, planTopicSettings, type TopicOverrides } from './restore-configs.ts'
@@ -117,6 +117,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   repository.passphrase = options.passphrase
   const targetsIn = (backup: Manifest) => matchingTargets(backup, cluster, options)
   const newest = await selectBackup(repository, cluster, options, (backup) => targetsIn(backup).some((it) => it.state === 'interrupted'))
+  useKeyOf(newest.manifest, repository)
   const { manifest, warnings } = await followTopics(repository, cluster, options, newest, targetsIn)
   const { topics: patterns = [], renames = new Map<string, string>(), passphrase, skipUsers } = options
   repository.cipher = cipherOf(manifest, passphrase)
@@ -273,6 +274,12 @@ async function withoutDamage(repository: Repository, targets: readonly Target[])
     ...rest,
     source: { ...source, partitions: source.partitions.map((it) => found.get(it) ?? it) },
   }))
+}
+
+/** The key also opens the earlier backups that wrap it with a former passphrase. */
+function useKeyOf({ id, encryption, isOutline }: Manifest, repository: Repository): void {
+  if (isOutline) throw new AdminError('INVALID_ARGUMENT', closedText([id], repository.passphrase))
+  repository.cipher = RecordCipher.open(repository.passphrase, encryption)
 }
 
 function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupRestoreOptions): Target[] {

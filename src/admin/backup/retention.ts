@@ -39,7 +39,10 @@ export type CopyState = 'complete' | 'partial' | 'doubtful'
 /** Makes all copies in a backup doubtful: its run may still withdraw it, or its manifest is damaged, or another command has removed it. */
 export type Defect = 'unfinished' | 'damaged' | 'removed'
 
-export interface StoredBackup extends Pick<BackupSummary, 'id' | 'clusterId' | 'selection' | 'cutAt' | 'sizeBytes' | 'worseThan'> {
+export interface StoredBackup extends Pick<
+  BackupSummary,
+  'id' | 'clusterId' | 'selection' | 'cutAt' | 'sizeBytes' | 'worseThan' | 'keyId'
+> {
   readonly defect: Defect | null
   /** The copies that are not complete, by topic name. */
   readonly flaws: ReadonlyMap<string, CopyState>
@@ -82,6 +85,8 @@ export type KeepReason =
   | { readonly kind: 'last-copy'; readonly topic: string }
   /** It follows a last copy, and so dates the topic's deletion. If a newer backup took its place each time, the copy would never expire. */
   | { readonly kind: 'dates-last-copy' }
+  /** The next backup has another key or none, so its run could not look for dropped records. */
+  | { readonly kind: 'last-of-key' }
   /** Its manifest may become readable again, and may hold a last copy. */
   | { readonly kind: 'topics-unknown'; readonly message: string }
   /** See `overlookedLosses`. */
@@ -121,7 +126,13 @@ function keepInSeries(series: readonly StoredBackup[], facts: RetentionFacts): K
   // The same was true of earlier worse backups in their time, so they stay while the good ones around them do.
   const worseWithRecords = head.reach.filter((it) => isWorse(it) && it.sizeBytes > 0)
   const ofOptions = [...head.keeps, ...applyOptions(worseWithRecords, facts).keeps, ...tail.keeps, ...keepLastWhole(series)]
-  return [...ofOptions, ...keepTopics(series, [head, tail], idsOf(ofOptions), facts), ...keepBetterThanNewest(series)]
+  const ofTopics = keepTopics(series, [head, tail], idsOf(ofOptions), facts)
+  return [...ofOptions, ...ofTopics, ...keepBetterThanNewest(series), ...keepLastOfKey([...head.reach, ...tail.reach])]
+}
+
+function keepLastOfKey(reach: readonly StoredBackup[]): Keep[] {
+  const last = reach.filter(({ keyId }, index) => keyId !== undefined && keyId !== (reach[index + 1] ?? { keyId }).keyId)
+  return last.map(({ id }) => ({ id, kind: 'last-of-key' }))
 }
 
 function keepLastWhole(series: readonly StoredBackup[]): Keep[] {

@@ -16,6 +16,7 @@ import { readStoredEvidence } from './drop-evidence.ts'
 import { DropReader, folded, unfolded, withHolders, withTopicsOf } from './drop-list.ts'
 import { dropSummaries } from './drop-text.ts'
 import { type DropHistory, type EarlierTopic, newDrops, nextDrops, undatedRanges, unmeasuredRanges } from './drops.ts'
+import { TopicNames } from './hidden-names.ts'
 import { catalogFolder, catalogKey, newBackupId, objectKey, startOf } from './keys.ts'
 import type { Evidence } from './losses.ts'
 import {
@@ -25,9 +26,12 @@ import {
   type BackupTopic,
   encodeManifest,
   encodeReusedKeys,
+  encryptManifest,
   formatVersion,
   type Manifest,
+  type ManifestKind,
   objectsOf,
+  plainFormatVersion,
   type StoredDrop,
 } from './manifest.ts'
 import type { PieceContent } from './packs.ts'
@@ -53,7 +57,7 @@ type TopicIdentity = Pick<BackupTopic, 'name' | 'topicId'>
 
 interface Source {
   readonly id: string
-  readonly kind: 'manifest' | 'checkpoint'
+  readonly kind: ManifestKind
   /** Sorts the sources from the oldest to the newest. */
   readonly place: string
   /** The topics to continue. Default: all. */
@@ -99,7 +103,7 @@ export class BackupRun {
     const later = await repository.lastBackupIdFrom(newBackupId(startedAt, 0))
     const id = newBackupId(later === undefined ? startedAt : startOf(later) + 1_000, entropy.uint32())
     const run = new BackupRun(repository, options, id, startedAt)
-    await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${formatVersion}\n${startedAt}\n`))
+    await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${plainFormatVersion}\n${startedAt}\n`))
     try {
       await run.readEarlier()
       const keys = [...run.earlier.values(), ...run.fallbacks.values()].flatMap(({ objects }) => objects.map((it) => it.key))
@@ -160,7 +164,7 @@ export class BackupRun {
   async checkpoint(topics: readonly BackupTopic[]): Promise<void> {
     const cutAt = this.repository.deps.ports.clock.wall()
     const progress = this.manifestOf({ cutAt, copiedBytes: 0, topics, groupOffsets: [], settings: noSettings, omissions: [] })
-    const bytes = encodeManifest(progress, this.repository.cipher, 'checkpoint')
+    const bytes = this.encode(progress, 'checkpoint')
     await this.checkNotFenced()
     await this.repository.put(catalogKey(this.id, 'checkpoint'), bytes)
     this.hasProgress = true
@@ -168,13 +172,15 @@ export class BackupRun {
 
   /** Publishes the backup, if all its objects exist. */
   async finish(content: Content, evidence?: Evidence): Promise<Manifest> {
-    const continued = continueTopics(this.standards, content.topics, evidence?.restores, this.listedIds[0] ?? '')
+    const names = new TopicNames(content.topics)
+    const standards = this.standards.map((it) => names.unify(it))
+    const continued = continueTopics(standards, content.topics, evidence?.restores, this.listedIds[0] ?? '')
     const copied = { ...this.manifestOf(content), ...continued }
-    const drops = await this.findDrops(copied, evidence)
+    const drops = await this.findDrops(copied, standards, evidence)
     const unjudged = { ...copied, drops: folded(drops) }
-    const losses = this.options.acceptsLosses === true ? [] : await judge(this.repository, this.standards, unjudged, evidence)
+    const losses = this.options.acceptsLosses === true ? [] : await judge(this.repository, standards, unjudged, evidence)
     const manifest = { ...unjudged, worseThan: withDurations(losses, this.predecessor, unjudged.cutAt) }
-    const bytes = encodeManifest(manifest, this.repository.cipher)
+    const bytes = this.encode(manifest, 'manifest')
     const stored = await this.repository.storedObjects(objectsOf(manifest.topics))
     await this.checkNotFenced()
     const lost = [...objectsOf(manifest.topics)].filter((it) => !isUsable(stored, it)).map((it) => it.key)
@@ -206,9 +212,14 @@ export class BackupRun {
     await this.removeFiles()
   }
 
-  private async findDrops(backup: Manifest, seen: Evidence = {}): Promise<StoredDrop[]> {
+  private encode(manifest: Manifest, kind: ManifestKind): Buffer {
+    const { cipher, deps } = this.repository
+    return cipher === null ? encodeManifest(manifest) : encryptManifest(manifest, cipher, deps.ports.entropy, kind)
+  }
+
+  private async findDrops(backup: Manifest, standards: readonly Manifest[], seen: Evidence = {}): Promise<StoredDrop[]> {
     const { hidden = [], restoring = [], diverged = new Set(), finishedFrom = new Map() } = seen
-    const history = await this.historyBefore(backup)
+    const history = await this.historyBefore(backup, standards)
     const ranges = undatedRanges(history, backup).filter((it) => this.decryptable.has(it.topic.backupId))
     const stored = await readStoredEvidence(this.repository, ranges, unmeasuredRanges(history, backup))
     const evidence = { ...stored, unseen: [...hidden, ...restoring], diverged, finishedFrom }
@@ -216,8 +227,8 @@ export class BackupRun {
   }
 
   /** Only the first run of a series, or the first after a run of an older release, reads all manifests. */
-  private async historyBefore(backup: Manifest): Promise<DropHistory> {
-    const { repository, standards } = this
+  private async historyBefore(backup: Manifest, standards: readonly Manifest[]): Promise<DropHistory> {
+    const { repository } = this
     const drops = standards.at(-1)?.drops
     if (drops !== undefined) {
       const inOrder = standards.toSorted((a, b) => (a.id < b.id ? -1 : 1))
@@ -225,7 +236,8 @@ export class BackupRun {
     }
     const reader = new DropReader()
     const { backups } = this.listedIds.length === 0 ? { backups: [] } : await readBackups(repository, await repository.catalog())
-    await readTopicIndex(repository, backups, this.options, (manifest) => reader.add(this.noteKey(manifest)))
+    const reading = { onReading: this.options.onReading, names: new TopicNames(backup.topics) }
+    await readTopicIndex(repository, backups, reading, (manifest) => reader.add(this.noteKey(manifest)))
     return reader.historyBefore(backup)
   }
 
@@ -239,7 +251,7 @@ export class BackupRun {
     return {
       ...content,
       ...(this.repository.cipher ? { encryption: this.repository.cipher.encryption } : { isPlainByChoice: this.isPlainByChoice }),
-      version: formatVersion,
+      version: this.repository.cipher ? formatVersion : plainFormatVersion,
       id: this.id,
       clusterId,
       selection,
@@ -259,6 +271,9 @@ export class BackupRun {
     this.followsId = this.listedIds.at(-1) ?? ''
     this.predecessor = previousOf(backups, options)
     this.standards = (await standardsFor(repository, backups, options)).map((it) => this.noteKey(it))
+    const closed = this.standards.find((it) => it.isOutline)
+    if (closed !== undefined)
+      options.onWarning?.(`This run cannot decrypt backup ${closed.id}, so it detects no loss of records, users or settings since then.`)
     for (const { id, kind, names } of this.chooseSources(backups, checkpoints, await this.findExcluded(catalog))) {
       const source = this.standards.find((it) => it.id === id) ?? (await readIfIntact(repository, id, kind))
       if (source === null) continue

@@ -9,10 +9,11 @@ import { abbreviated } from '../abbreviated.ts'
 import type { NewCluster, TopicState } from '../restore-engine/new-cluster.ts'
 import { dropCommand, dropSummaries, restoreCommand } from './drop-text.ts'
 import { type BackupTopic, dropsTopic, type LastCopy, type Manifest } from './manifest.ts'
+import { closedText } from './passphrase.ts'
 import type { Repository } from './repository.ts'
 import { queuesIn } from './restore-timers.ts'
 import type { SelectedBackup } from './select-backup.ts'
-import type { TopicSelection } from './selection.ts'
+import { type TopicSelection, topicSelector } from './selection.ts'
 import { isWorse, lossText, readBackups } from './series.ts'
 import { chooseSource, type Holder, type Notice, noticesOf, type TopicFacts, type UsedBackup } from './topic-choice.ts'
 import { manifestsSearchedMax, type ReadingOptions, readTopicIndex } from './topic-copies.ts'
@@ -47,6 +48,15 @@ export async function followTopics(
     return { ...selected, warnings: [...selected.warnings, warning] }
   }
   if (found === null) return selected
+  const [unknown] = topicSelector(
+    { topics: entries },
+    found.topics.map((it) => it.name),
+  ).unmatched.topics
+  if (unknown !== undefined && backupId === undefined && found.closedIds.length > 0)
+    throw new AdminError(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `No readable backup has topic ${shellQuoted(unknown)}. ${closedText(found.closedIds, repository.passphrase)} Select it with --id.`,
+    )
   const facts: TopicFacts = { ...found, entries, exclude, hasBackupId: backupId !== undefined, at, now: cluster.now }
   const command = commandsFor(repository.url, cluster, options)
 
@@ -150,9 +160,10 @@ async function search(repository: Repository, manifest: Manifest, options: Optio
   const listedIds = [...catalog.manifest.keys()]
   const wanted = new Set(isWhole ? searchedByWholeRestore(listedIds, manifest, names) : listedIds)
   const listed = await readBackups(repository, { ...catalog, manifest: new Map([...catalog.manifest].filter(([id]) => wanted.has(id))) })
-  const { topics, drops, unreadable } = await readTopicIndex(repository, listed.backups, { ...options, listedIds })
-  const allUnreadable = [...listed.unreadable, ...unreadable].sort((a, b) => (a.id < b.id ? -1 : 1))
-  return { backups: listed.backups, topics, drops, unreadable: allUnreadable }
+  const reading = { onReading: options.onReading, listedIds, needsNames: true }
+  const { topics, drops, unreadable, closed } = await readTopicIndex(repository, listed.backups, reading)
+  const allUnreadable = [...listed.unreadable, ...unreadable, ...closed].sort((a, b) => (a.id < b.id ? -1 : 1))
+  return { backups: listed.backups, topics, drops, unreadable: allUnreadable, closedIds: closed.map((it) => it.id) }
 }
 
 /** A whole restore is urgent, so it reads only the last copies of its topics' namesakes, or their predecessors if they are pruned. */

@@ -8,6 +8,7 @@
 //  4. A worse backup is still written, because it may hold the only copy of newer records.
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { hiddenSelection } from './hidden-names.ts'
 import { backupIdOfOrigin } from './keys.ts'
 import { type Evidence, looksUnrelated, lossBetween, mayHaveOverlookedLoss, overlookedLoss } from './losses.ts'
 import type { BackupSummary, Loss, Manifest } from './manifest.ts'
@@ -24,9 +25,9 @@ const lossStepMsMax: Millis = 24 * 3_600_000
 
 export type Series = Pick<BackupSummary, 'clusterId' | 'selection'>
 
-/** Equal for the backups of the same cluster with the same topic patterns. */
+/** Equal for the backups of the same cluster with the same topic patterns, whether these are hidden or not. */
 export function seriesOf({ clusterId, selection }: Series): string {
-  return JSON.stringify([clusterId, selection?.toSorted()])
+  return JSON.stringify([clusterId, hiddenSelection(selection)])
 }
 
 export function isWorse({ worseThan = [] }: Pick<BackupSummary, 'worseThan'>): boolean {

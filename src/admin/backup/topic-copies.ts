@@ -2,6 +2,7 @@
 import { sum } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import { currentDrops, DropReader, unfolded } from './drop-list.ts'
+import { TopicNames } from './hidden-names.ts'
 import {
   type BackupSummary,
   type BackupTopic,
@@ -13,6 +14,7 @@ import {
   type RestoreSource,
   type StoredDrop,
 } from './manifest.ts'
+import { closedText } from './passphrase.ts'
 import { isMissing, isUnreadable, type Repository } from './repository.ts'
 import type { UnreadableBackup } from './summaries.ts'
 import { deletesFinished } from './topics.ts'
@@ -68,12 +70,18 @@ export interface TopicIndex {
   /** The backups that exclude a topic, by its name. */
   readonly excluded: ReadonlyMap<string, BackupSet>
   readonly unreadable: readonly UnreadableBackup[]
+  /** With `needsNames`: the backups that are left out because their key is missing. */
+  readonly closed: readonly UnreadableBackup[]
   readonly drops: readonly StoredDrop[]
 }
 
 interface IndexOptions extends ReadingOptions {
   /** The ids of all backups, if the index covers only some. */
   readonly listedIds?: readonly string[]
+  /** The caller looks topics up by their names, so an outline is of no use. */
+  readonly needsNames?: boolean
+  /** Otherwise, these names replace hidden ones. */
+  readonly names?: TopicNames
 }
 
 /** Limits the search for drops in a quick command, if a manifest has no list of them. */
@@ -83,23 +91,17 @@ export const manifestsSearchedMax = 16
 export async function readTopicIndex(
   repository: Repository,
   backups: readonly BackupSummary[],
-  { onReading, listedIds = backups.map((it) => it.id) }: IndexOptions,
+  { listedIds = backups.map((it) => it.id), ...options }: IndexOptions,
   onManifest?: (manifest: Manifest) => void,
 ): Promise<TopicIndex> {
   const topics = new Map<string, TopicCopies>()
   const excluded = new Map<string, BackupSet>()
   const unreadable: UnreadableBackup[] = []
+  const closed: UnreadableBackup[] = []
   const reader = new DropReader()
-  for (const [index, backup] of backups.entries()) {
-    onReading?.(index + 1, backups.length)
+  for await (const { index, backup, manifest } of readableManifests(repository, backups, options, { unreadable, closed })) {
     const newSet = () => new BackupSet(backups, index)
     const { id, clusterId } = backup
-    const manifest = await repository.readManifest(id).catch((error: unknown) => {
-      if (isUnreadable(error)) unreadable.push({ id, code: error.code, message: error.message })
-      else if (!isMissing(error)) throw error
-      return null
-    })
-    if (manifest === null) continue
     onManifest?.(manifest)
     reader.add(manifest)
     for (const name of manifest.excluded ?? []) excluded.set(name, (excluded.get(name) ?? newSet()).add(index))
@@ -108,7 +110,7 @@ export async function readTopicIndex(
       const { name, topicId } = topic
       const key = `${clusterId}/${name}/${topicId}`
       const known = topics.get(key)
-      const trimmedIn = wasTrimmed(known, topic, uncovered) ? id : known?.trimmedIn
+      const trimmedIn = wasTrimmed(known, topic, uncovered, manifest) ? id : known?.trimmedIn
       const { first = backup, holders = newSet(), copies = newSet(), restoredFrom = topic.restoredFrom } = known ?? {}
       holders.add(index)
       if (hasRecords(topic)) copies.add(index)
@@ -122,9 +124,31 @@ export async function readTopicIndex(
     }
   }
   const all = [...topics.values()]
-  const unreadableIds = new Set(unreadable.map((it) => it.id))
+  const unreadableIds = new Set([...unreadable, ...closed].map((it) => it.id))
   const readableIds = listedIds.filter((it) => !unreadableIds.has(it))
-  return { topics: all, excluded, unreadable, drops: currentDrops(reader.drops, all, readableIds) }
+  return { topics: all, excluded, unreadable, closed, drops: currentDrops(reader.drops, all, readableIds) }
+}
+
+/** Adds the other backups to `skipped`, unless they have been removed. */
+async function* readableManifests(
+  repository: Repository,
+  backups: readonly BackupSummary[],
+  { onReading, needsNames = false, names = new TopicNames() }: IndexOptions,
+  skipped: Record<'unreadable' | 'closed', UnreadableBackup[]>,
+) {
+  for (const [index, backup] of backups.entries()) {
+    onReading?.(index + 1, backups.length)
+    const { id } = backup
+    const manifest = await repository.readManifest(id).catch((error: unknown) => {
+      if (isUnreadable(error)) skipped.unreadable.push({ id, code: error.code, message: error.message })
+      else if (!isMissing(error)) throw error
+      return null
+    })
+    if (manifest === null) continue
+    if (!needsNames) yield { index, backup, manifest: names.unify(manifest) }
+    else if (manifest.isOutline) skipped.closed.push({ id, code: 'INVALID_ARGUMENT', message: closedText([id], repository.passphrase) })
+    else yield { index, backup, manifest }
+  }
 }
 
 /** The names of the topics whose deleted records no drop keeps. A manifest without drops does not show the purge of a queue. */
@@ -135,8 +159,15 @@ function uncoveredTopics(manifest: Manifest, unreadable: readonly UnreadableBack
   return new Set([...trimmedTopicsOf(manifest), ...retryOffsetsOf(manifest).map((it) => it.topic), ...uncovered.map((it) => it.name)])
 }
 
-function wasTrimmed(earlier: TopicCopies | undefined, topic: BackupTopic, uncovered: ReadonlySet<string>): boolean {
+/** An outline has no offsets, so any of its uncovered topics may have been trimmed. */
+function wasTrimmed(
+  earlier: TopicCopies | undefined,
+  topic: BackupTopic,
+  uncovered: ReadonlySet<string>,
+  { isOutline }: Manifest,
+): boolean {
   if (!uncovered.has(topic.name)) return false
+  if (isOutline) return earlier !== undefined
   return topic.partitions.some((it, index) => it.logStartOffset > (earlier?.partitions[index]?.logStartOffset ?? Infinity))
 }
 

@@ -21,15 +21,16 @@ export interface VerifyOptions {
   readonly ids?: readonly string[] | undefined
   /** Reads this share of the stored objects, chosen at random. The others are only compared with the listing. Default: 100. */
   readonly samplePercent?: number | undefined
-  /** Authenticates the manifests that it opens. */
+  /** Decrypts and authenticates the manifests that it opens. */
   readonly passphrase?: string | undefined
   readonly onProgress?: ((progress: { readonly checkedBytes: number; readonly totalBytes: number }) => void) | undefined
 }
 
 export interface DamagedObject extends TopicPartition, Damage {
   readonly key: string
-  readonly baseOffset: Offset
-  readonly nextOffset: Offset
+  /** Null, and `topic` is a hidden name, if the manifest is encrypted and its key is missing. */
+  readonly baseOffset: Offset | null
+  readonly nextOffset: Offset | null
   /** The verified backups that need it. */
   readonly backupIds: readonly string[]
 }
@@ -53,6 +54,7 @@ export interface VerifyReport {
 
 interface NeededObject extends TopicPartition {
   readonly object: BackupObject
+  readonly isFromOutline: boolean
   /** The backups that need it. A list of their ids would need memory for backups times objects. */
   readonly ranges: BackupRange[]
 }
@@ -72,8 +74,7 @@ export async function verifyBackups(
   deps: BackupDeps,
   { ids = [], samplePercent = 100, passphrase, onProgress }: VerifyOptions = {},
 ): Promise<VerifyReport> {
-  const repository = new Repository(detectingUnreadable(store, deps), deps)
-  repository.passphrase = passphrase
+  const repository = new Repository(detectingUnreadable(store, deps), deps).withPassphrase(passphrase)
   const listed = await repository.backupIds()
   checkListed(repository, listed, ids)
   if (listed.length === 0) throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backups.`)
@@ -103,6 +104,7 @@ export async function verifyBackups(
           {
             object: { key, baseOffset, nextOffset },
             ranges,
+            isFromOutline,
             ...place
           },
           damage,
@@ -111,7 +113,8 @@ export async function verifyBackups(
             .flatMap(idsOf)
             .filter((id) => remaining.has(id))
             .sort()
-          return { key, ...damage, ...place, baseOffset, nextOffset, backupIds }
+          const offsets = isFromOutline ? { baseOffset: null, nextOffset: null } : { baseOffset, nextOffset }
+          return { key, ...damage, ...place, ...offsets, backupIds }
         },
       )
     })
@@ -162,13 +165,14 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
     if (isWorse(manifest)) worse.add(id)
     const series = idsBySeries.get(seriesOf(manifest)) ?? { index: idsBySeries.size, ids: [] }
     idsBySeries.set(seriesOf(manifest), series)
+    const isFromOutline = manifest.isOutline === true
     const at = series.ids.push(id) - 1
     for (const { name: topic, partitions } of manifest.topics)
       for (const [partition, { objects }] of partitions.entries())
         for (const object of objects) {
           // Manifests that disagree about an object are checked separately.
           const identity = `${object.key} ${object.pack?.start} ${object.sizeBytes} ${object.sha256}`
-          const known = needed.getOrInsertComputed(identity, () => ({ topic, partition, object, ranges: [] }))
+          const known = needed.getOrInsertComputed(identity, () => ({ topic, partition, object, isFromOutline, ranges: [] }))
           const last = known.ranges.findLast((it) => it.series === series.index)
           if (last !== undefined && last.to >= at) last.to = at + 1
           else known.ranges.push({ series: series.index, from: at, to: at + 1 })

@@ -3,16 +3,17 @@ import { abbreviated } from '../../admin/abbreviated.ts'
 import { ageText } from '../../admin/age-text.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { dropSummaries, dropText } from '../../admin/backup/drop-text.ts'
+import { isHiddenName } from '../../admin/backup/hidden-names.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups, listDrops, listTopicCopies } from '../../admin/backup/list.ts'
 import { dropsTopic } from '../../admin/backup/manifest.ts'
-import { checkPassphrase } from '../../admin/backup/passphrase.ts'
+import { checkPassphrase, closedText } from '../../admin/backup/passphrase.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
 import { Repository } from '../../admin/backup/repository.ts'
 import { hasRetention } from '../../admin/backup/retention.ts'
 import { openLocation } from '../../admin/backup/run.ts'
 import { isWorse, lossText } from '../../admin/backup/series.ts'
-import { verifyBackups } from '../../admin/backup/verify.ts'
+import { type DamagedObject, verifyBackups } from '../../admin/backup/verify.ts'
 import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { damageAdvice, selectionNotes } from './backup-advice.ts'
@@ -49,12 +50,15 @@ export interface CreateFlags {
   readonly dryRun: boolean
 }
 
-export interface VerifyFlags extends LocationFlags {
-  readonly sample?: number
+export interface ListFlags extends LocationFlags {
   readonly passphraseFile?: string
 }
 
-export interface PruneFlags extends LocationFlags {
+export interface VerifyFlags extends ListFlags {
+  readonly sample?: number
+}
+
+export interface PruneFlags extends ListFlags {
   readonly keepLast?: number
   readonly keepWithin?: Millis
   readonly keepDaily?: number
@@ -63,6 +67,7 @@ export interface PruneFlags extends LocationFlags {
 }
 
 const checkpointGraceMs: Millis = 5_000
+const hiddenNamesNote = 'The names are encrypted. To see them, pass --passphrase-file with the passphrase of those backups.'
 const lossRemedy =
   '"restore" and "prune" prefer the earlier backup until the loss is repaired. If it is intended, pass --accept-losses once.'
 
@@ -113,7 +118,7 @@ export async function create(context: Context, patterns: readonly string[], flag
     context.print({ ...backup, location: store.url, isRecorded: unrecorded === null }, () => [
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
-      backup.keyId === undefined ? 'Its records are not encrypted.' : 'Its records are encrypted. Names, settings and offsets are not.',
+      backup.keyId === undefined ? 'Its records are not encrypted.' : 'It is encrypted.',
     ])
     for (const note of selectionNotes(flags, backup)) context.note(note)
     return { ...backup, isIncomplete }
@@ -124,10 +129,11 @@ export async function create(context: Context, patterns: readonly string[], flag
   return isIncomplete && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
 }
 
-export function list(context: Context, flags: LocationFlags): Promise<number> {
+export function list(context: Context, flags: ListFlags): Promise<number> {
   return withStore(context, flags, async (store) => {
-    const { backups, unreadable, unfinished } = await listBackups(store, context.client)
-    const drops = await listDrops(store, context.client, backups)
+    const options = { passphrase: await readPassphrase(context, flags.passphraseFile) }
+    const { backups, unreadable, unfinished } = await listBackups(store, context.client, options)
+    const drops = await listDrops(store, context.client, backups, options)
     const now = context.client.ports.clock.wall()
     const lastWorse = backups.findLast(isWorse)
     const hasKey = backups.some((it) => it.keyId !== undefined)
@@ -150,6 +156,8 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
     if (lastWorse !== undefined) context.note(lossText(lastWorse))
     for (const { text } of dropSummaries(drops)) context.note(text)
     if (drops.length > 0) context.note('"odradek backup list TOPIC" shows how to restore dropped records.')
+    const names = [...drops.map((it) => it.name), ...backups.flatMap((it) => it.selection ?? [])]
+    if (names.some(isHiddenName)) context.note(hiddenNamesNote)
     for (const { id, activeAt } of unfinished)
       context.note(
         `Run ${id} is in progress or was interrupted. It was last active ${ageText(now - activeAt)} ago. To free its space, pass its id to "prune".`,
@@ -159,9 +167,11 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
   })
 }
 
-export function listTopic(context: Context, topic: string, flags: LocationFlags): Promise<number> {
+export function listTopic(context: Context, topic: string, flags: ListFlags): Promise<number> {
   return withBackups(context, flags, async (store) => {
-    const { topics, drops, unreadable } = await listTopicCopies(store, context.client, topic, readingProgress(context))
+    const passphrase = await readPassphrase(context, flags.passphraseFile)
+    const found = await listTopicCopies(store, context.client, topic, { passphrase, ...readingProgress(context) })
+    const { topics, drops, unreadable, encrypted } = found
     const header = ['TOPIC', 'TOPIC-ID', 'CLUSTER', 'FIRST-BACKUP', 'LAST-BACKUP', 'SIZE', 'OFFSETS']
     const rows = topics.map((it) => {
       const offsets = it.partitions.map(({ logStartOffset: start, endOffset: end }) => (end > start ? `${start}-${end - 1}` : '-'))
@@ -169,11 +179,16 @@ export function listTopic(context: Context, topic: string, flags: LocationFlags)
     })
     const commands = topics.map((it) => `To restore ${it.topicId}: ${it.command}`)
     // The command of a deleted topic is among those of the topic ids.
-    const dropLines = drops.flatMap((it) => ['', dropText(it), ...(dropsTopic(it) ? [] : [`To restore them: ${it.command}`])])
-    context.print({ topics, drops, unreadable }, () => (rows.length > 0 ? [...table(header, rows), '', ...commands, ...dropLines] : []))
+    const dropLines = drops.flatMap((it) => [
+      '',
+      dropText(it),
+      ...(dropsTopic(it) || it.command === null ? [] : [`To restore them: ${it.command}`]),
+    ])
+    context.print(found, () => (rows.length > 0 ? [...table(header, rows), '', ...commands, ...dropLines] : []))
     if (rows.length === 0) context.note(`No readable backup has a topic that matches '${topic}'.`)
     for (const { message } of unreadable) context.note(message)
-    return unreadable.length > 0 || rows.length === 0 ? exitCodes.failed : exitCodes.ok
+    if (encrypted.length > 0) context.note(closedText(encrypted, passphrase))
+    return unreadable.length + encrypted.length > 0 || rows.length === 0 ? exitCodes.failed : exitCodes.ok
   })
 }
 
@@ -200,15 +215,13 @@ export function verify(context: Context, ids: readonly string[], flags: VerifyFl
       ...passphraseChecks.filter((it) => mustOpen && it.opens).map((it) => `The passphrase opens backup ${it.id}.`),
       ...(passphrase ? [`Authenticated ${report.authenticated.length} of ${counted(backups.length, 'manifest')}.${hint}`] : []),
       ...unreadable.map((it) => it.message),
-      ...damaged.flatMap((it) => [
-        it.message,
-        `  It holds offsets ${it.baseOffset} to ${it.nextOffset - 1} of ${it.topic}-${it.partition}, for ${abbreviated(it.backupIds)}.`,
-      ]),
+      ...damaged.flatMap((it) => [it.message, `  It holds ${contentText(it)}, for ${abbreviated(it.backupIds)}.`]),
       broken.length === 0 ? `${checked} Nothing is damaged.` : `${checked} Damaged: ${abbreviated(broken)}.`,
       ...(report.skippedObjectCount > 0 ? [`Checked only the size of ${counted(report.skippedObjectCount, 'other object')}.`] : []),
     ])
     for (const warning of report.warnings) context.note(`Warning: ${warning}`)
     if (broken.length === 0) return mustOpen && passphraseChecks.some((it) => !it.opens) ? exitCodes.failed : exitCodes.ok
+    if (damaged.some((it) => isHiddenName(it.topic))) context.note(hiddenNamesNote)
     if (damaged.length > 0) context.note(damageAdvice(report))
     return exitCodes.failed
   })
@@ -218,23 +231,20 @@ export function prune(context: Context, ids: readonly string[], flags: PruneFlag
   const ifInterrupted = 'The remaining backups are whole. Repeat the command to continue.'
   return withBackups(context, { ...flags, ifInterrupted }, async (store) => {
     const { keepLast, keepWithin: keepWithinMs, keepDaily, keepMonthly } = flags
-    let result = await planPrune(store, context.client, {
-      ids,
-      keepLast,
-      keepWithinMs,
-      keepDaily,
-      keepMonthly,
-      ...readingProgress(context),
-    })
+    const passphrase = await readPassphrase(context, flags.passphraseFile)
+    const options = { ids, keepLast, keepWithinMs, keepDaily, keepMonthly, ...readingProgress(context) }
+    let result = await planPrune(store, context.client, options, passphrase)
     const hasWork = result.removed.length + result.abandonedRuns.length + result.objectCount > 0
     if (hasWork && !flags.dryRun) {
       const question = `Delete ${deletionText(result)}, and keep ${counted(result.kept.length, 'backup')}?`
       await context.confirm(question, { preview: pruneLines(result) })
-      result = await maybeMarkPruned(store, context.client, await pruneBackups(store, context.client, result))
+      result = await maybeMarkPruned(store, context.client, await pruneBackups(store, context.client, result, passphrase))
     }
     const summary = hasWork ? `${flags.dryRun ? 'Would delete' : 'Deleted'} ${deletionText(result)}` : 'Nothing to delete'
     context.print(result, () => [...pruneLines(result), `${summary}.`])
     for (const warning of result.warnings) context.note(`Warning: ${warning}`)
+    const names = [...result.trimmedTopics, ...[...result.lastCopies, ...result.lostDrops].map((it) => it.name)]
+    if (names.some(isHiddenName)) context.note(hiddenNamesNote)
     if (ids.length === 0 && !hasRetention(result.options))
       context.note('To delete backups, pass --keep-last, --keep-within, --keep-daily, --keep-monthly or their ids.')
     return result.needsRepair ? exitCodes.incomplete : exitCodes.ok
@@ -245,6 +255,10 @@ export async function forget(context: Context, name: string, selection: string |
   const location = await forgetLocation(context.client, [name, pathToFileURL(name).href].map(locationName), selection)
   const backups = `the backups${selection === undefined ? '' : ` of ${selection}`} in ${location}`
   context.print({ location }, () => [`The cluster no longer watches ${backups}. Their files are unchanged.`])
+}
+
+function contentText({ topic, partition, baseOffset, nextOffset }: DamagedObject): string {
+  return `${nextOffset === null ? 'records' : `offsets ${baseOffset} to ${nextOffset - 1}`} of ${topic}-${partition}`
 }
 
 function deletionText({ removed, objectCount, sizeBytes }: PrunePlan): string {

@@ -1,8 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { int32Max, ranges } from '../../client/arguments/values.ts'
 import { integerParser, listOption, parseDurationOrZero, parseRate, parseTime } from '../option-parsers.ts'
-import type { CreateFlags, PruneFlags, VerifyFlags } from './backup-actions.ts'
-import type { LocationFlags } from './backup-location.ts'
+import type { CreateFlags, ListFlags, PruneFlags, VerifyFlags } from './backup-actions.ts'
 import type { BackupRestoreFlags } from './backup-restore.ts'
 import { clusterCommand, dryRunOption, outputOption, type Run, yesOption } from './command.ts'
 import { withRestoreOptions } from './restore.ts'
@@ -27,9 +26,9 @@ export function addBackupCommands(program: Command, run: Run): void {
     .addOption(listOption('--trimmed <topic>', 'an application deletes the records of these topics, so that is no drop (repeatable)'))
     .option('--throttle <rate>', 'limit of the bytes read per second, such as 50MB', parseRate)
     .option('--full', 'copy all records again, and reuse no object of an earlier backup')
-    .addOption(passphraseOption('encrypts the records and the users'))
+    .addOption(passphraseOption('encrypts the backup'))
     .addOption(new Option('--encrypt', 'fail without a passphrase').hideHelp())
-    .option('--no-encrypt', 'store readable records, even with a passphrase or in an encrypted location')
+    .option('--no-encrypt', 'encrypt only the users, and store all else readable, even with a passphrase or in an encrypted location')
     .option('--new-passphrase', 'accept a passphrase that does not open the previous backup')
     .option('--old-passphrase-file <file>', 'with --new-passphrase: keep the key and avoid a full copy; revokes nothing')
     .option('--accept-losses', 'count this backup as good although it lacks topics or settings of the last good one')
@@ -74,13 +73,14 @@ export function addBackupCommands(program: Command, run: Run): void {
 
   withoutCluster('list', 'list the backups, the oldest first')
     .argument('[topic]', 'a name or pattern: list each topic that has had this name, with its backups')
-    .action((topic: string | undefined, flags: LocationFlags, command: Command) =>
+    .addOption(passphraseOption('shows the names in encrypted backups; a topic needs it'))
+    .action((topic: string | undefined, flags: ListFlags, command: Command) =>
       run(command, async (it) => (topic === undefined ? (await actions()).list(it, flags) : (await actions()).listTopic(it, topic, flags))),
     )
 
   withoutCluster('verify', 'read the backups, and name each missing or damaged object')
     .argument('[id...]', 'ids of the backups (default: all)')
-    .addOption(passphraseOption('authenticates manifests and must open the newest backup, or those named'))
+    .addOption(passphraseOption('decrypts and authenticates manifests, and must open the newest backup, or those named'))
     .option(
       '--sample <percent>',
       'read only this share of the objects, chosen at random, and check that the others exist',
@@ -94,6 +94,7 @@ export function addBackupCommands(program: Command, run: Run): void {
     .option('--keep-within <duration>', 'keep the backups of this period, such as 30d', parseRetention)
     .option('--keep-daily <n>', 'keep the last backup of each of this many days, in UTC', integerParser(1, int32Max))
     .option('--keep-monthly <n>', 'keep the last backup of each of this many months', integerParser(1, int32Max))
+    .addOption(passphraseOption('shows the names in encrypted backups'))
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((ids: string[], flags: PruneFlags, command: Command) => run(command, async (it) => (await actions()).prune(it, ids, flags)))

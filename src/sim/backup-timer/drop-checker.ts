@@ -100,7 +100,8 @@ export class DropChecker {
     const command = async (client: AdminClient, store: ObjectStore): Promise<string | null> => {
       const all = await listDrops(store, client, (await listBackups(store, client)).backups)
       if (!namesAny(all, lost, holders)) return 'list does not name them'
-      if (!namesAny((await listTopicCopies(store, client, name)).drops, lost, holders)) return 'list TOPIC does not name them'
+      if (!namesAny((await listTopicCopies(store, client, name, { passphrase: options.passphrase })).drops, lost, holders))
+        return 'list TOPIC does not name them'
       const request = { topics: [name], renames: new Map([[name, recoveredTopic]]), passphrase: options.passphrase, configs: keepingAll }
       const advice = await planBackupRestore(client, store, request).then((it) => [it.backupId, ...it.warnings].join(' '), messageOf)
       const backupId = holders.find((it) => advice.includes(it))

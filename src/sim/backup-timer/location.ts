@@ -1,6 +1,7 @@
 // The backup location, its damage, and the rules that can be checked on its files.
 import { catalogKey, parseCatalogKey, runOfObject } from '../../admin/backup/keys.ts'
 import { type BackupObject, decodeManifest, encodeManifest, type Manifest, objectsOf } from '../../admin/backup/manifest.ts'
+import { RecordCipher } from '../../admin/backup/record-cipher.ts'
 import { isWorse } from '../../admin/backup/series.ts'
 import type { VerifyReport } from '../../admin/backup/verify.ts'
 import { assert } from '../../base/assert.ts'
@@ -126,7 +127,7 @@ export class Location {
     const file = parseCatalogKey(key)
     if (file?.kind !== 'manifest') return
     if (bytes === null) this.manifests.delete(file.id)
-    else this.onManifest(decodeManifest(bytes, file.id, key))
+    else this.onManifest(decodeManifest(bytes, file.id, key, { open: (it) => RecordCipher.open(this.context.options.passphrase, it) }))
   }
 
   private onManifest(manifest: Manifest): void {

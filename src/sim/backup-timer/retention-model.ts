@@ -36,7 +36,10 @@ export class RetentionModel {
       const text = `prune has removed ${last.id}, the last copy of ${topic.name} with the id ${topic.topicId}`
       checkRule(!this.isWithinReach(last, topic), 'B-13', () => `${text}, within the reach of its rules`)
       if (copies.some((it) => location.isListed(it))) continue
-      const isNamed = preview.lastCopies.some((it) => it.name === topic.name && it.topicId === topic.topicId)
+      // `prune` runs without the passphrase, so it knows only the id of an encrypted topic.
+      const isNamed = preview.lastCopies.some(
+        (it) => (last.encryption !== undefined || it.name === topic.name) && it.topicId === topic.topicId,
+      )
       checkRule(isNamed, 'B-13', () => `${text}, without naming it`)
       this.context.count('expired last copies')
     }

@@ -35,10 +35,12 @@ const fixtures = {
   '2 of release 0.6.0': readArchive(2, 'backup-0.6.0'),
   '2 of release 0.7.0': readArchive(2, 'backup-0.7.0'),
   '2 of release 0.8.0': readArchive(2, 'backup-0.8.0'),
+  3: readArchive(3, 'backup'),
 }
 
 /** Adds one note to the last backup. The fixtures lack their cluster, so the record does not come from a broker. */
 async function continueSeries(repository, note, options) {
+  repository.passphrase = passphrase
   const { clusterId, selection, topics, settings } = await repository.readManifest((await repository.backupIds()).at(-1))
   const run = await BackupRun.start(repository, { clusterId, selection, ...options })
   const topic = topics.find((it) => it.name === committed.topic)
@@ -119,7 +121,7 @@ for (const [format, stored] of Object.entries(fixtures)) {
     assert.deepEqual((await client.ask(1, 'describeAcls', { ...anyAcl, operation: 1, permissionType: 1 })).resources[0].acls, [acl])
     assert.deepEqual((await client.ask(1, 'describeClientQuotas', { components: [] })).entries, [quota])
 
-    const hasMacs = ['2 of release 0.7.0', '2 of release 0.8.0'].includes(format)
+    const hasMacs = ['2 of release 0.7.0', '2 of release 0.8.0', '3'].includes(format)
     assert.equal(/Not authenticated/.test(plan.warnings.join()), format !== '1' && !hasMacs)
     const next = (note, options) => world.run(continueSeries(new Repository(store, admin), note, options))
     const restore = async (name, key) => {

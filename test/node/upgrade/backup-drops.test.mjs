@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { load } from '../../rig/build.mjs'
 import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
+import { backupCommands, releasedStore } from './released-backups.mjs'
 
 const commit = releases['0.7.0']
 const { ClusterWorld } = await load('sim/cluster-world.js')
@@ -13,27 +14,12 @@ const { MemoryBucket } = await load('sim/tiered-storage/memory-bucket.js')
 const { batchOf, createTopic, produceRaw } = await load('sim/cluster-requests.js')
 const { deleteRecords, planDeletion } = await load('admin/records/delete-records.js')
 
-async function commandsOf(from) {
-  const modules = ['create', 'list', 'restore-plan', 'prune'].map((name) => from(`admin/backup/${name}.js`))
-  return Object.assign({}, ...(await Promise.all(modules)))
-}
-
-/** A release recognizes only its own class of errors. */
-async function releasedStore(store) {
-  const { StoreError } = await loadReleased(commit, 'base/object-store.js')
-  const get = (...given) =>
-    store.get(...given).catch((error) => {
-      throw Object.setPrototypeOf(error, StoreError.prototype)
-    })
-  return new Proxy(store, { get: (target, name) => (name === 'get' ? get : target[name]) })
-}
-
 void test('this build finds the drops in backups of 0.7.0, and keeps their holders', { skip: withoutHistory(commit) }, async () => {
-  const [old, own] = [await commandsOf((path) => loadReleased(commit, path)), await commandsOf(load)]
+  const [old, own] = [await backupCommands((path) => loadReleased(commit, path)), await backupCommands(load)]
   const world = new ClusterWorld(1, 1, { 'log.retention.ms': '-1', 'offsets.topic.replication.factor': '1' })
   await world.startAll()
   const [admin, store] = [world.admin(), new MemoryBucket(world.clock).open()]
-  const oldStore = await releasedStore(store)
+  const oldStore = await releasedStore(commit, store)
   const run = (work) => world.run(work, 600_000)
   for (const topic of ['a', 'b']) {
     await createTopic(world, topic, 1)

@@ -27,7 +27,7 @@ runbook('Back up', kraft, async (book) => {
   await book.run('openssl', options)
   await book.run('chmod', options)
   const created = await book.run('backup create', options)
-  assert.match(created, /Its records are encrypted/)
+  assert.match(created, /It is encrypted/)
   const [id] = /\d{8}T\S+/.exec(created)
   assert.equal(statSync(join(cwd, 'prod')).mode & 0o777, 0o700)
   assert.match(await book.run('backup list', options), new RegExp(`ENCRYPTED\\n${id} .* yes$`, 'm'))

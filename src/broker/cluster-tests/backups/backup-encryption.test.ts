@@ -36,7 +36,7 @@ test('encrypted records stay unreadable through packing and merging, and only th
   assert.doesNotMatch(warnings.join(), /Not authenticated/)
   const key = catalogKey(backupId, 'manifest')
   const original = await world.run(store.get(key))
-  const manifest = await world.run(new Repository(store, admin).readManifest(backupId))
+  const manifest = await world.run(new Repository(store, admin).withPassphrase('right').readManifest(backupId))
   await world.run(store.put(key, encodeManifest({ ...manifest, excluded: ['added'] })))
   await assert.rejects(plan('right'), /fails authentication/)
   await world.run(store.put(key, encodeManifest({ ...manifest, encryption: undefined })))
