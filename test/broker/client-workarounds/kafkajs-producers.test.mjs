@@ -125,6 +125,37 @@ void test('the first call after a leader change stores each record once, and rep
   assert.deepEqual(errors, [])
 })
 
+void test('a producer whose first batch is empty writes through one broker too', async (t) => {
+  const { kafka, connected, reassign, copiesOf, errors } = await setUp(t)
+  const producer = await connected(kafka().producer())
+  const written = new Set()
+  producer.on(producer.events.REQUEST, ({ payload }) => payload.apiName === 'Produce' && written.add(payload.broker))
+  await producer.sendBatch({ topicMessages: [] })
+  await producer.send({ topic, messages: toBoth('before') })
+  await reassign([1, 3])
+  await producer.send({ topic, messages: toBoth('after') })
+  assert.deepEqual([written.size, await copiesOf(toBoth('after')), errors], [1, [1, 1], []])
+})
+
+void test('idempotent and transactional producers, and a consumer of a pattern, start without an error', async (t) => {
+  const { kafka, connected, connectProducer, copiesOf, errors } = await setUp(t)
+  await (
+    await connectProducer({ transactionalId: 'first' })
+  )(toBoth('first'))
+  const start = async (name) => {
+    for (const config of [{ idempotent: true }, { transactionalId: name }]) await (await connectProducer(config))(toBoth(name))
+    const [consumer, values] = [await connected(kafka({ clientId: name }).consumer({ groupId: name, maxWaitTimeInMs: 100 })), []]
+    await consumer.subscribe({ topics: [/^ord/], fromBeginning: true })
+    await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
+    await until('it has read the records', () => toBoth(name).every((it) => values.includes(it.value)))
+    assert.deepEqual(await copiesOf(toBoth(name)), [2, 2])
+  }
+  await start('warm')
+  errors.length = 0
+  await Promise.all(['a', 'b', 'c', 'd'].map(start))
+  assert.deepEqual(errors, [])
+})
+
 void test('records without keys survive a retry without a leader change', async (t) => {
   const { cluster, admin, connectProducer, copiesOf, errors } = await setUp(t)
   const alter = (replicas) => admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas }] }] })

@@ -39,9 +39,8 @@ export class GatewayClients {
     const topics = topicsOf(request)
     connection.forbidsTopicCreation = !request.allowAutoTopicCreation
     if (connection.role !== 'unknown') return
-    // The admin client forbids the creation of topics. Idempotent producers and subscriptions by pattern begin by asking for all topics.
-    if (!request.allowAutoTopicCreation || topics.length === 0 || this.isKnownAsOtherClient(connection, socket, topics))
-      connection.role = 'other'
+    // The admin client forbids the creation of topics.
+    if (!request.allowAutoTopicCreation || this.isKnownAsOtherClient(connection, socket, topics)) connection.role = 'other'
   }
 
   /** Call it when the connection receives a gateway. Returns whether its previous one was for the same topics. */
@@ -66,10 +65,13 @@ export class GatewayClients {
     if (this.connections.wasOtherLibrary(connection)) return true
     if (connection.view === 'gateway')
       return this.hasLeftGatewayUnused(connection) && this.consumers.isMainConnection(socket, connection, topics)
-    return (
-      topics.some((topic) => this.producersWithoutGateway.get(`${keyOfClient(connection)} ${topic}`)) ||
-      this.consumers.isMainConnection(socket, connection, topics)
-    )
+    return this.isReconnectedProducer(connection, topics) || this.consumers.isMainConnection(socket, connection, topics)
+  }
+
+  /** A producer has one connection to a broker. While it is open, a second one with its client id may be a plain producer's. */
+  private isReconnectedProducer(connection: KafkajsConnection, topics: readonly string[]): boolean {
+    const hasWritten = topics.some((topic) => this.producersWithoutGateway.get(`${keyOfClient(connection)} ${topic}`))
+    return hasWritten && !this.connections.hasProducerWithoutGateway(connection)
   }
 
   private hasLeftGatewayUnused(connection: KafkajsConnection): boolean {

@@ -82,6 +82,7 @@ export class KafkajsGateway implements ClientWorkaround {
       this.clients.classify(request, connection, context.connection)
       return mapResponse(next(request, context), (response: ResponseDraftOf<'metadata'>) => {
         if (hasErrors(response)) return response
+        if ((request.topics ?? []).length === 0) return this.forAllTopics(response, connection)
         const leaders = leadersOf(response)
         // A producer keeps its gateway, because a change of route can reorder its concurrent calls.
         const needsGateway = leaders.length > 1 || connection.view === 'gateway'
@@ -89,6 +90,17 @@ export class KafkajsGateway implements ClientWorkaround {
         return connection.view === 'real' ? response : this.withGateway(request, response, leaders, connection)
       })
     }
+  }
+
+  /**
+   * kafkajs asks again before it writes to a topic, so the leaders do not matter. An idempotent producer and a subscription by pattern begin
+   * like this, and so does a plain producer with an empty batch. Only this broker is listed, so that it gets the request that tells them apart.
+   */
+  private forAllTopics(response: ResponseDraftOf<'metadata'>, connection: KafkajsConnection): ResponseDraftOf<'metadata'> {
+    const self = this.context.config.nodeId
+    const brokers = response.brokers.filter((it) => it.nodeId === self)
+    const isStarting = connection.isBootstrap && connection.role === 'unknown'
+    return isStarting && brokers.length > 0 ? { ...response, brokers, controllerId: self } : response
   }
 
   private withGateway(

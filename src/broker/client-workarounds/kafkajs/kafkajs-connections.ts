@@ -87,6 +87,13 @@ export class KafkajsConnections {
     return this.otherLibraries.get(keyOfClient(client)) === true
   }
 
+  /** Whether an idempotent or wrapped producer with this address and client id is connected. */
+  hasProducerWithoutGateway({ host, clientId }: KafkajsClient): boolean {
+    return this.open
+      .values()
+      .some((it) => (it.role === 'idempotent' || it.role === 'wrapped') && it.host === host && it.clientId === clientId)
+  }
+
   /** The connected producers that are neither behind a gateway from their first call, nor from `odradek/kafkajs`. */
   unprotectedProducers(): readonly KafkajsClient[] {
     const writers = [...this.open].filter((it) => it.role === 'idempotent' || (it.role === 'plain' && it.forbidsTopicCreation))

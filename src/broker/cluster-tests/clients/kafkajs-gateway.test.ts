@@ -210,12 +210,17 @@ test('a forwarded batch with acks=all is refused below the minimum ISR', async (
 })
 
 test("an idempotent producer's request for several leaders stores nothing, and it then gets the real leaders", async () => {
-  const { peerOf, send, leadersAt, stored } = await setUp()
+  const { world, peerOf, send, leadersAt, stored } = await setUp()
   const producer = peerOf(1)
   assert.deepEqual(await send(producer, [0], { producerId: 7, baseSequence: 0 }), ['NONE'])
   assert.deepEqual(await send(producer, [0, 1], { producerId: 7, baseSequence: 1 }), ['NOT_LEADER_OR_FOLLOWER', 'NOT_LEADER_OR_FOLLOWER'])
   assert.deepEqual(stored(), [1, 0])
-  for (const peer of [producer, peerOf(1)]) assert.deepEqual(await leadersAt(peer), realLeaders)
+  assert.deepEqual(await leadersAt(producer), realLeaders)
+  // A plain producer can have the same address and client id.
+  assert.deepEqual(await leadersAt(peerOf(1)), gatewayAt(1))
+  producer.close()
+  await world.clock.advance(100)
+  assert.deepEqual(await leadersAt(peerOf(1)), realLeaders)
 })
 
 test('another library that asks like kafkajs gets the real leaders after its first other request, on new connections too', async () => {
