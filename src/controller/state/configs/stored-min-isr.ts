@@ -5,7 +5,6 @@
 import { unreachable } from '../../../base/assert.ts'
 import type { Log } from '../../../base/ports.ts'
 import { MIN_ISR, minIsrOriginKey, safeMinIsr, storesDefaultMinIsr } from '../../../config/default-min-isr.ts'
-import { isActive } from '../../../metadata/brokers-image.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { acceptsDefaultMinIsr } from '../../../metadata/replication-defaults.ts'
 import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.ts'
@@ -17,7 +16,7 @@ type Situation =
   | 'up-to-date'
   /** The stored value is the default, and the controller's file now sets another one. */
   | 'set-in-file'
-  /** An earlier controller has stored its default, and every broker runs and accepts the present one. */
+  /** An earlier controller has stored its default, and every registered broker accepts the present one. */
   | 'earlier-default'
 
 /** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
@@ -63,10 +62,9 @@ function classify(state: ControllerState): Situation {
   if (state.settings.staticConfig.has(MIN_ISR)) return storesDefaultMinIsr(stored) ? 'set-in-file' : 'up-to-date'
   // Without ELR, only an operator stores a value.
   if (stored.has(minIsrOriginKey) || stored.get(MIN_ISR) !== '1' || !isElrEnabled(state)) return 'up-to-date'
-  // An older broker would need both of two replicas, and would refuse writes for the rest of a rolling upgrade. While a broker is away, the
-  // operator may rely on the low minimum.
+  // An older broker would need both of two replicas, and would refuse writes for the rest of a rolling upgrade.
   const brokers = [...state.image.brokers.all()]
-  const isAccepted = brokers.length > 0 && brokers.every((it) => isActive(it) && acceptsDefaultMinIsr(it.features))
+  const isAccepted = brokers.length > 0 && brokers.every((it) => acceptsDefaultMinIsr(it.features))
   return isAccepted ? 'earlier-default' : 'up-to-date'
 }
 

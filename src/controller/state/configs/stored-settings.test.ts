@@ -62,16 +62,15 @@ test("an operator's 2 also applies to two replicas, and a leader never commits w
   assert.equal(leaderMinIsrOf(null, controller.partition('two')), 2)
 })
 
-test("an earlier release's default is raised when every broker runs and accepts it", () => {
+test("an earlier release's default is raised when every registered broker accepts it, even one that stays away", () => {
   const controller = new TestController({ stored: earlierCluster })
   join(controller, 1, [])
   join(controller, 2)
   assert.equal(stored(controller), '1', 'broker 1 runs an earlier release')
   fence(controller, 1)
-  controller.register(1, { features: accepting })
   controller.pass(1)
-  assert.equal(stored(controller), '1', 'broker 1 is still fenced')
-  controller.heartbeat(1)
+  assert.equal(stored(controller), '1', 'broker 1 may return with that release')
+  controller.register(1, { features: accepting })
   controller.pass(1)
   assert.deepEqual([stored(controller), stored(controller, minIsrOriginKey)], ['2', 'default'])
 })
