@@ -1,8 +1,8 @@
 // Release 0.8.0 has Kafka's defaults, so a missing setting means less safety there than in later releases. Pure.
 //
-// The promise: a cluster that has chosen `replication` on 0.8.0 keeps it in the upgrade, and a cluster that relies on the later defaults
-// does not go to 0.8.0 without them. 0.8.0 stores that choice as a missing setting, so it cannot be told from a cluster that is older than
-// the choice. Beyond the promise: a cluster that this command does not upgrade becomes durable, and a rollback restores the earlier settings.
+// The promise: an upgrade from 0.8.0 changes no choice of durability and invents none, and a cluster that relies on the later defaults does
+// not go to 0.8.0 without them. 0.8.0 stores `replication` as a missing setting, like a cluster that is older than the choice, so the
+// operator has to say which it is. Beyond the promise: a cluster that this command does not upgrade becomes durable, and a rollback restores the earlier settings.
 import { safeMinIsr, safeReplicationFactor } from '../../config/default-min-isr.ts'
 import { hasKafkaDefaults } from '../../admin/kafka-defaults.ts'
 import { FLUSH_INTERVAL } from '../../config/durability-choice.ts'
@@ -31,8 +31,8 @@ export function settingsForKafkaDefaults(hostCount: number): Readonly<Record<str
   }
 }
 
-/** Whether an upgrade between these versions must store `replication`. Earlier releases were not durable without any choice. */
-export function keepsReplication({ settings, hosts }: Intent, from: string | null, to: string | null): boolean {
+/** Whether an upgrade between these versions needs the operator's choice. Earlier releases were not durable without any choice. */
+export function mayHaveChosenReplication({ settings, hosts }: Intent, from: string | null, to: string | null): boolean {
   const isUpgrade = /^0\.8(?!\d)/.test(from ?? '') && to !== null && !hasKafkaDefaults(to)
   return isUpgrade && ![settings, ...Object.values(hosts)].some((it) => typeof it[FLUSH_INTERVAL] === 'string')
 }
@@ -41,9 +41,10 @@ export function withReplication(intent: Intent): Intent {
   return { ...intent, settings: { ...intent.settings, [FLUSH_INTERVAL]: replicationInterval } }
 }
 
-export const replicationKeptWarning =
-  `The cluster acknowledges records without an fsync, as "--durability replication" chose in 0.8.0. It keeps that through ${FLUSH_INTERVAL}=${replicationInterval}. ` +
-  `A power loss can therefore lose acknowledged records. To prevent that, pass --unset ${FLUSH_INTERVAL}.`
+export const durabilityChoiceText =
+  `The cluster acknowledges records without an fsync, so a power loss can lose them. Its directory does not show whether you chose that. Repeat the upgrade with one of these:\n` +
+  `  --unset ${FLUSH_INTERVAL}, to make it durable\n` +
+  `  --set ${FLUSH_INTERVAL}=${replicationInterval}, to keep "--durability replication"`
 
 export interface TargetFacts {
   readonly nodes: ClusterDescription['nodes']

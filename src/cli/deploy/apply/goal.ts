@@ -26,7 +26,7 @@ import {
 import { metricsLoginWarnings } from '../metrics-login.ts'
 import { diffSettings } from '../merge-settings.ts'
 import { ownArchive } from '../program-files.ts'
-import { keepsReplication, replicationKeptWarning, versionOf, withReplication } from '../release-defaults.ts'
+import { durabilityChoiceText, mayHaveChosenReplication, versionOf, withReplication } from '../release-defaults.ts'
 import type { ApplyFlags } from './flags.ts'
 import { type Archive, HostError, type Release, type Session } from '../hosts/host.ts'
 import type { Journal, JournalState } from './journal.ts'
@@ -131,9 +131,9 @@ function withChanges(
   sessions: readonly Session[],
 ): ReturnType<typeof withFlags> {
   const upgraded = withRelease(before, release)
-  if (!keepsReplication(before, versionFor(before, sessions), versionOf(release))) return withFlags(description, upgraded, flags)
-  const changed = withFlags(description, withReplication(upgraded), flags)
-  return requestedValues(flags).has(FLUSH_INTERVAL) ? changed : { ...changed, warnings: [...changed.warnings, replicationKeptWarning] }
+  if (!mayHaveChosenReplication(before, versionFor(before, sessions), versionOf(release))) return withFlags(description, upgraded, flags)
+  if (!requestedValues(flags).has(FLUSH_INTERVAL)) throw usageProblem(durabilityChoiceText)
+  return withFlags(description, withReplication(upgraded), flags)
 }
 
 /** `file` decides whether the edits that were made on the hosts count. */

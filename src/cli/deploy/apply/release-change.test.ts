@@ -49,10 +49,20 @@ async function isRefused(world: World, flags: Partial<ApplyFlags>, lines: string
 
 const threeHostLines = `--set ${key}=1 --set default.replication.factor=3 --set min.insync.replicas=2`
 
+const keeping = { archive: next, set: [`${key}=${never}`] }
+
+test('a cluster of 0.8.0 without the key is upgraded only with a choice', async () => {
+  const world = await replicatedCluster()
+  for (const flags of [{}, { save: true }, { dryRun: true }]) {
+    assert.equal(await world.apply({ archive: next, ...flags }), 'failed')
+    assert.match(world.output, new RegExp(`--unset ${key}, .*\\n.*--set ${key}=${never}`))
+    assert.deepEqual(world.events, [])
+  }
+})
+
 test('a cluster that has chosen replication keeps it in the upgrade, afterwards, and in the rollback', async () => {
   const world = await replicatedCluster()
-  await staysIn('replication', world, { archive: next })
-  assert.match(world.output, /can therefore lose acknowledged records/)
+  await staysIn('replication', world, keeping)
   await staysIn('replication', world, { cluster: world.checkout() })
   assert.deepEqual(world.events, [])
   await staysIn('replication', world, { rollback: true })
@@ -81,9 +91,9 @@ test('the upgrade of a secured cluster warns unless it has a metrics password, w
 
 test('it keeps it if a pipeline discards each change of the directory, or saves the upgrade first', async () => {
   const discarding = await replicatedCluster()
-  for (let run = 0; run < 2; run++) await staysIn('replication', discarding, { cluster: discarding.checkout(), archive: next })
+  for (let run = 0; run < 2; run++) await staysIn('replication', discarding, { cluster: discarding.checkout(), ...keeping })
   const saving = await replicatedCluster()
-  await staysIn('replication', saving, { save: true, archive: next })
+  await staysIn('replication', saving, { save: true, ...keeping })
   await staysIn('replication', saving, {})
   assert.equal(saving.node(3).started?.release?.name, 'odradek-0.9.0')
 })
@@ -91,13 +101,13 @@ test('it keeps it if a pipeline discards each change of the directory, or saves 
 test('it keeps it if the upgrade is killed at any step and repeated', async () => {
   for (const killAt of [1, 3, 6, 9]) {
     const world = await replicatedCluster()
-    assert.equal(await world.apply({ archive: next }, killAt), 'killed')
-    await staysIn('replication', world, { archive: next })
+    assert.equal(await world.apply(keeping, killAt), 'killed')
+    await staysIn('replication', world, keeping)
   }
 })
 
 test('--unset makes it durable, in the upgrade or later', async () => {
-  for (const runs of [[{ archive: next, unset: [key] }], [{ archive: next }, { unset: [key] }]]) {
+  for (const runs of [[{ archive: next, unset: [key] }], [keeping, { unset: [key] }]]) {
     const world = await replicatedCluster()
     for (const flags of runs) assert.equal(await world.apply(flags), 'ok', world.output)
     await staysIn('fsync', world, { restart: true })
@@ -108,7 +118,7 @@ test("the upgrade leaves an operator's cluster-wide value, and the value of a si
   const world = await replicatedCluster()
   world.defaults.set(key, '1')
   await staysIn('fsync', world, { dryRun: true, exitCode: true })
-  await staysIn('fsync', world, { archive: next })
+  await staysIn('fsync', world, { archive: next, unset: [key] })
 
   const mixed = await replicatedCluster()
   mixed.commit({ [key]: '1' }, 2)
