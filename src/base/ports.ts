@@ -78,6 +78,8 @@ export interface Clock {
   mono(): Millis
   /** Wall-clock milliseconds since 1970: for record timestamps and retention only, never for timeouts. */
   wall(): Timestamp
+  /** The time that a test has skipped, which `wall` includes. Unlike any other step of the wall clock, it counts as having passed. */
+  skippedMs?(): Millis
   /**
    * Calls `run` once, no earlier than `delay` milliseconds from now. The timer does not keep the process alive. Waking an idle thread costs
    * more than most callbacks, so `mayBeLateBy` lets the timer share a wake-up with other work.

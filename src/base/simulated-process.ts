@@ -188,6 +188,10 @@ export class SimulatedProcess implements Clock, Network, Thread {
     return this.world.clock.wall() + Math.floor(this.aheadMs)
   }
 
+  skippedMs(): Millis {
+    return this.world.clock.skippedMs?.() ?? 0
+  }
+
   after(delay: Millis, run: () => void): Timer {
     let cancelled = false
     const timer = this.world.clock.after(this.aheadMs + delay, () =>

@@ -8,6 +8,7 @@ const timerGrain: Millis = 0.01
 export class SkewedClock implements Clock {
   /** The amount by which the wall clock is ahead. */
   wallShiftMs: Millis = 0
+  private skipped: Millis = 0
   private readonly world: Clock
   private readonly rate: number
 
@@ -22,7 +23,16 @@ export class SkewedClock implements Clock {
   }
 
   wall(): Timestamp {
-    return this.world.wall() + this.wallShiftMs
+    return this.world.wall() + this.wallShiftMs + this.skipped
+  }
+
+  /** Lets time pass for retention, without the cost of simulating it. */
+  skip(ms: Millis): void {
+    this.skipped += ms
+  }
+
+  skippedMs(): Millis {
+    return this.skipped
   }
 
   after(delay: Millis, run: () => void): Timer {

@@ -43,7 +43,7 @@ test('after a coordinator on Kafka has expired the offsets, a mover reports the 
   await configure('group', 'jobs:timers', { 'odradek.share.paused': 'true' })
   await world.clock.advance(3_000)
   const expiring = t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
-  world.node(1).clock.wallShiftMs = 8 * 86_400_000
+  world.node(1).clock.skip(8 * 86_400_000)
   await world.clock.advance(3_000)
   expiring.mock.restore()
   await configure('group', 'jobs:timers', { 'odradek.share.paused': 'false' })

@@ -5,16 +5,19 @@ import type { ClockBounds } from './arrival-times.ts'
 /** A reading of the cluster's time may be this far behind when it is used. */
 const readingAgeMsMax: Millis = 60_000
 
-export const anyClock: ClockBounds = { offsetMsMin: -Infinity, offsetMsMax: Infinity, behindMs: 0 }
+export const anyClock: ClockBounds = { offsetMsMin: -Infinity, offsetMsMax: Infinity, stepMs: 0 }
 
 /** Relates this broker's clocks to the readings of the cluster's time, which each retention check takes. */
 export class ArrivalClock {
-  private readonly clock: Pick<Clock, 'mono' | 'wall'>
+  private readonly clock: Pick<Clock, 'mono' | 'wall' | 'skippedMs'>
   /** The cluster's time minus the monotonic clock, at the last reading. */
   private offsetMs: Millis | null = null
+  /** The same without the skipped time, which is constant unless a clock steps. It begins with this broker's own wall clock. */
+  private steadyOffsetMs: Millis
 
-  constructor(clock: Pick<Clock, 'mono' | 'wall'>) {
+  constructor(clock: Pick<Clock, 'mono' | 'wall' | 'skippedMs'>) {
     this.clock = clock
+    this.steadyOffsetMs = this.steadyOffsetOf(clock.wall())
   }
 
   /** The bounds for the time since the last reading. All clocks may have stepped meanwhile, so they span both readings. */
@@ -22,16 +25,21 @@ export class ArrivalClock {
     const offsetMs = clusterTime - this.clock.mono()
     const earlier = this.offsetMs ?? offsetMs
     this.offsetMs = offsetMs
-    const behindMs = clusterTime - this.clock.wall()
+    const stepMs = this.steadyOffsetOf(clusterTime) - this.steadyOffsetMs
+    this.steadyOffsetMs += stepMs
     return {
       offsetMsMin: Math.min(earlier, offsetMs),
       offsetMsMax: Math.max(earlier, offsetMs) + readingAgeMsMax,
-      behindMs: behindMs > readingAgeMsMax ? behindMs : 0,
+      stepMs: stepMs > readingAgeMsMax ? stepMs : 0,
     }
   }
 
   /** The bounds without a new reading. The cluster's time cannot be earlier than the last one implies. */
   estimate(): ClockBounds {
     return { ...anyClock, offsetMsMin: this.offsetMs ?? -Infinity }
+  }
+
+  private steadyOffsetOf(time: Timestamp): Millis {
+    return time - this.clock.mono() - (this.clock.skippedMs?.() ?? 0)
   }
 }

@@ -16,8 +16,8 @@ export interface Instant {
 export interface ClockBounds {
   readonly offsetMsMin: Millis
   readonly offsetMsMax: Millis
-  /** How far this broker's wall clock is behind now, or 0. */
-  readonly behindMs: Millis
+  /** How far the cluster's time has stepped ahead of the time that dated the records so far, or 0. */
+  readonly stepMs: Millis
 }
 
 /** When the records of one segment arrived in their partition. */
@@ -83,12 +83,16 @@ export class ArrivalTimes {
   }
 
   /** Corrects an arrival that a wrong clock has dated. */
-  confirm({ offsetMsMin, offsetMsMax, behindMs }: ClockBounds): void {
+  confirm({ offsetMsMin, offsetMsMax, stepMs }: ClockBounds): void {
     const { source, knownSince } = this
     const [earliest, latest] = [Math.floor(knownSince + offsetMsMin), Math.ceil(knownSince + offsetMsMax)]
     this.source = 'confirmed'
-    // A crash may have left the file with the time of this broker's clock. That is only a guess, so it is not stored.
-    if (source === 'file' && behindMs > 0) this.last = Math.max(this.last, Math.min(this.last + behindMs, earliest))
+    // A step ages no record, whether the clocks were wrong before it or are now. For a file of an earlier run that is only a guess, which
+    // is not stored.
+    if (stepMs > 0) {
+      this.last = Math.max(this.last, Math.min(Math.ceil(this.last + stepMs), latest))
+      if (source !== 'file') this.isSaved = false
+    }
     if (source !== 'own-clock') return
     this.last = Math.min(Math.max(this.last, earliest), latest)
     this.first = Math.min(this.first, this.last)

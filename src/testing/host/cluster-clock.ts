@@ -41,6 +41,10 @@ export class ClusterClock implements Clock {
     return this.real.wall() + this.advancedMs
   }
 
+  skippedMs(): Millis {
+    return this.advancedMs
+  }
+
   after(delay: Millis, run: () => void, mayBeLateBy?: Millis): Timer {
     const due = this.mono() + delay
     const runIfDue = (): void => {

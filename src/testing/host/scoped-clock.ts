@@ -23,6 +23,10 @@ export class ScopedClock implements Clock {
     return this.inner.wall()
   }
 
+  skippedMs(): Millis {
+    return this.inner.skippedMs?.() ?? 0
+  }
+
   after(delay: Millis, run: () => void): Timer {
     const timer = this.inner.after(delay, () => {
       this.timers.delete(timer)

@@ -66,6 +66,14 @@ test('recovery after a kill keeps the time of arrival', async () => {
   await assertExpiresOnTime()
 })
 
+for (const nodes of [1, 3])
+  test(`a step of the clocks of ${nodes} hosts ages no record`, async () => {
+    const { world, assertExpiresOnTime } = await start(nodes)
+    for (const { clock } of world.nodes.values()) clock.wallShiftMs = 1_000 * retentionMs
+    await world.clock.advance(marginMs)
+    await assertExpiresOnTime()
+  })
+
 test('compaction keeps the time of arrival', async () => {
   const settings = { 'cleanup.policy': 'compact,delete', 'segment.ms': '10000', 'min.cleanable.dirty.ratio': '0' }
   const { world, write, assertExpiresOnTime } = await start(1, settings)

@@ -37,7 +37,7 @@ async function start(properties: Readonly<Record<string, string>> = {}) {
       return (await ask(world, 1, apis.offsetCommit, { groupId, memberId: '', topics: offsets }, 9)).topics[0]?.partitions[0]?.errorCode
     },
     async groupsOnDay(day: number): Promise<string[]> {
-      for (const { clock } of world.nodes.values()) clock.wallShiftMs = day * dayMs
+      for (const { clock } of world.nodes.values()) clock.skip(day * dayMs - clock.skippedMs())
       await world.clock.advance(4_000)
       return (await ask(world, 1, apis.listGroups, { statesFilter: [], typesFilter: [] })).groups.map((it) => it.groupId).sort()
     },

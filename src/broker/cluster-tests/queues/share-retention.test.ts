@@ -192,7 +192,7 @@ test('a queue keeps unfinished jobs for any time, and deletes finished ones of t
   member.close()
 
   // Neither the group's state nor its settings expire.
-  queue.world.node(1).clock.wallShiftMs += 60 * dayMs
+  queue.world.node(1).clock.skip(60 * dayMs)
   await queue.world.run(queue.broker().skipTime(60 * dayMs))
   await queue.produce(1)
   assert.deepEqual([await queue.logStart(), await queue.counts(), await queue.warnings()], [1, { ...nothing, waiting: 2 }, ''])
@@ -202,7 +202,7 @@ test('a queue keeps unfinished jobs for any time, and deletes finished ones of t
   assert.deepEqual([later.firstOffset, await queue.logStart()], [1, 6])
   await queue.reset(topic, 7)
   assert.equal(await queue.logStart(), 6)
-  queue.world.node(1).clock.wallShiftMs += dayMs
+  queue.world.node(1).clock.skip(dayMs)
   assert.deepEqual([await queue.logStart(), queue.log().sizeBytes], [7, 0])
 })
 
@@ -510,12 +510,12 @@ test('health warns at half of the retention, and counts the unfinished records t
   await member.acknowledge(0, ACCEPT, RELEASE, ACCEPT)
   member.close()
   assert.equal(await queue.logStart(), 0)
-  world.node(1).clock.wallShiftMs += dayMs
+  world.node(1).clock.skip(dayMs)
   assert.equal(await queue.warnings(), '')
-  world.node(1).clock.wallShiftMs += 1.5 * dayMs
+  world.node(1).clock.skip(1.5 * dayMs)
   assert.match(await queue.warnings(), /^share-records-expiring: Share group "hand made" has unfinished records in jobs-0 [^\n]*$/)
   assert.match(await queue.metrics(), /^odradek_share_records_expiring\{group="hand made",topic="jobs",partition="0"\} 1$/m)
-  world.node(1).clock.wallShiftMs += 2 * dayMs
+  world.node(1).clock.skip(2 * dayMs)
   assert.equal(await queue.logStart(), 5)
   assert.match(
     await queue.warnings(),
@@ -532,7 +532,7 @@ test('a topic without a share group gets no warning about unfinished records', a
   const { world } = queue
   await createTopic(world, 'plain', 1, { 'retention.ms': String(4 * dayMs) })
   await produceRaw(world, 1, { topic: 'plain', partition: 0 }, batchOf('a'))
-  world.node(1).clock.wallShiftMs += 3 * dayMs
+  world.node(1).clock.skip(3 * dayMs)
   assert.equal(await queue.warnings(), '')
 })
 

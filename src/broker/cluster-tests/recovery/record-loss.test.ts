@@ -225,7 +225,7 @@ test("one broker's retention counts exactly the partitions in which it completes
   }
   // Retention counts from the arrival, which a retention check confirms.
   await world.clock.advance(1_000)
-  for (const { clock } of world.nodes.values()) clock.wallShiftMs = 3 * hourMs
+  for (const { clock } of world.nodes.values()) clock.skip(3 * hourMs)
   const emptied = async () => {
     const names = Object.keys(assignments)
     const ranges = await world.run(

@@ -79,8 +79,8 @@ export async function runIdle(context: ConditionContext, options: ReturnType<typ
   await context.pass(options.idleMs / 2)
   // A running consumer's connections are never idle, so no firewall forgets them.
   if (options.dropsConnections) for (const { name } of options.isFrozen ? [sender, member] : [sender]) world.network.dropSilently(name)
-  const wallShiftMs = options.skippedDays * dayMs
-  for (const { clock } of [...world.nodes.values(), sender, member]) clock.wallShiftMs = wallShiftMs
+  const skippedMs = options.skippedDays * dayMs
+  for (const { clock } of [...world.nodes.values(), sender, member]) clock.skip(skippedMs)
   await context.pass(options.idleMs / 2)
 
   tracker.eventLog.record('fault', 'the idle period ends')
@@ -95,7 +95,7 @@ export async function runIdle(context: ConditionContext, options: ReturnType<typ
 
   // With 'start', the successor repeats each partition whose offset has expired for good.
   const successor = await context.connect(world, 'successor')
-  successor.clock.wallShiftMs = wallShiftMs
+  successor.clock.skip(skippedMs)
   await context.step('joining', consume(successor, 'start'))
   const again = await context.step('sending', context.send(successor.name, successor.client.send, [...keyed, ...oneInEach(partitions)]))
   await context.until('consuming', hasHandledAll)
