@@ -6,6 +6,7 @@ import { stateTopics } from '../protocol/internal-topics.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { brokerError, check, hasCode, onlyResult } from '../network/client/admin-error.ts'
+import { derivedReplicationField } from '../protocol/default-replication-field.ts'
 import { invalidReplicationFactor, purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
 import { resentField } from '../protocol/resent-request.ts'
 import { describeConfigs } from '../network/client/configs.ts'
@@ -18,6 +19,8 @@ export interface NewTopic {
   readonly partitions?: number | undefined
   /** Defaults to the brokers' `default.replication.factor`. */
   readonly replicationFactor?: number | undefined
+  /** The topic from which `replicationFactor` was copied. Both then grow with the cluster, or neither does. */
+  readonly factorCopiedFrom?: string | undefined
   /** The replicas of each partition, instead of the two counts. */
   readonly assignment?: readonly (readonly NodeId[])[] | undefined
   readonly configs?: readonly { readonly name: string; readonly value: string }[]
@@ -122,7 +125,8 @@ export function creatableTopic(topic: NewTopic) {
   const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
   const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
   const restore = topic.restore && { replicationFactor: invalidReplicationFactor, ...restoreTopicField.write(topic.restore) }
-  return { name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }
+  const origin = topic.factorCopiedFrom === undefined ? {} : derivedReplicationField.write({ copiedFrom: topic.factorCopiedFrom })
+  return { name, numPartitions: partitions, replicationFactor, assignments, configs, ...origin, ...restore }
 }
 
 export async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean, onResent?: () => void) {

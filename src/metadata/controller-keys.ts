@@ -4,6 +4,7 @@ import { isConsoleLoginKey } from './console-logins.ts'
 import { isDeletedEpochsKey } from './deleted-epochs.ts'
 import { lastBackupsKey } from './last-backups.ts'
 import { isMirrorKey } from './mirrors.ts'
+import { isGrowthKey } from './replica-growth.ts'
 import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
 import { isTimelineKey } from './timeline.ts'
@@ -16,6 +17,7 @@ export function isControllerKey(name: string): boolean {
     isTimelineKey(name) ||
     isDeletedEpochsKey(name) ||
     isConsoleLoginKey(name) ||
+    isGrowthKey(name) ||
     name === schemaIdsKey ||
     name === minIsrOriginKey ||
     name === lastBackupsKey

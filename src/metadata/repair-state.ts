@@ -6,7 +6,7 @@ import { repairStateKey } from '../config/tables/repair.ts'
 import type { ClusterImage } from './image.ts'
 import type { PartitionImage } from './partition-image.ts'
 
-const moveKinds = ['repair', 'fill', 'relieve'] as const
+const moveKinds = ['repair', 'fill', 'relieve', 'grow'] as const
 export type MoveKind = (typeof moveKinds)[number]
 
 /** Each completes "The controller is copying 3 partitions to broker 4 …". */
@@ -14,6 +14,7 @@ export const movePurposes: Readonly<Record<MoveKind, string>> = {
   repair: 'to replace lost replicas',
   fill: 'to even out the replica counts',
   relieve: 'to relieve a full disk',
+  grow: 'to add the replicas for which the cluster had too few hosts',
 }
 
 export interface AutomaticMove {
@@ -42,7 +43,7 @@ export function repairStateText(image: ClusterImage): string {
 export function repairStateOf(image: ClusterImage): RepairState {
   const moves: AutomaticMove[] = []
   const state = { bytesPerSecond: Infinity, moves, missingMs: new Map<NodeId, Millis>(), filled: new Set<NodeId>() }
-  const ids = (text = ''): NodeId[] => text.split('+').map(Number)
+  const ids = (text = ''): NodeId[] => (text === '' ? [] : text.split('+').map(Number))
   for (const item of repairStateText(image).split(',')) {
     const [type, subject = '', value, adding, removing] = item.split(':')
     const kind = moveKinds.find((it) => it === type)
@@ -69,7 +70,7 @@ export function formatRepairState({ bytesPerSecond, moves, missingMs, filled }: 
 export function isOngoing(move: AutomaticMove, { addingReplicas, removingReplicas }: PartitionImage): boolean {
   return (
     addingReplicas.length > 0 &&
-    addingReplicas.length <= removingReplicas.length &&
+    (move.kind === 'grow' || addingReplicas.length <= removingReplicas.length) &&
     addingReplicas.every((id) => move.adding.includes(id)) &&
     removingReplicas.every((id) => move.removing.includes(id))
   )

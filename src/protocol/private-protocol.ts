@@ -315,6 +315,11 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The internal topic may get fewer replicas if the cluster has fewer hosts.',
   },
+  DerivedReplication: {
+    messages: ['CreateTopicsRequest', 'AlterMirrorRequest'],
+    sender: 'tool',
+    meaning: 'No user chose the replication factor, so the topic may grow with the cluster.',
+  },
   MinIsr: {
     messages: ['AlterPartitionResponse'],
     sender: 'controller',

@@ -52,6 +52,7 @@ export const privateTags = {
   MinIsr: 21_502,
   StoredPosition: 21_503,
   DefaultReplication: 21_504,
+  DerivedReplication: 21_505,
   ClientFindings: 21_600,
   ShareStateVersion: 21_601,
   ElectionHorizon: 21_602,

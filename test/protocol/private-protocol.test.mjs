@@ -97,6 +97,7 @@ const pinnedTags = {
   StagedOffsets: 21_405,
   MinIsr: 21_502,
   DefaultReplication: 21_504,
+  DerivedReplication: 21_505,
   StoredPosition: 21_503,
   ClientFindings: 21_600,
   ShareStateVersion: 21_601,

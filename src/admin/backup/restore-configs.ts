@@ -4,7 +4,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { keepsRecords } from '../../protocol/queues/part-configs.ts'
-import { isRestorableKey, type NewCluster } from '../restore-engine/new-cluster.ts'
+import { isRestorableKey, type NewCluster, restoredReplication } from '../restore-engine/new-cluster.ts'
 import { expiresByAge } from '../restore-engine/retention.ts'
 import { sendCreation } from '../topic-changes.ts'
 import type { BackupTopic } from './manifest.ts'
@@ -36,7 +36,8 @@ export async function planTopicSettings(
   overrides: TopicOverrides,
 ) {
   const warnings: string[] = []
-  const { replicationFactor = Math.min(source.replicationFactor, cluster.brokerCount) } = overrides
+  const replication = restoredReplication(overrides.replicationFactor, source.replicationFactor, cluster)
+  const { replicationFactor } = replication
   if (replicationFactor < source.replicationFactor)
     warnings.push(`It had ${source.replicationFactor} replicas, and gets ${replicationFactor}.`)
   if (source.configs['remote.storage.enable'] === 'true' && !cluster.hasTiering)
@@ -74,5 +75,5 @@ export async function planTopicSettings(
   }
   if (Number(effective.get(finishedKey) ?? -1) >= 0)
     warnings.push(`It deletes finished jobs by their timestamps. To keep old ones, pass -c ${finishedKey}=-1 on the first attempt.`)
-  return { replicationFactor, configs: configs(), expiresByAge: expiresByAge(effective), warnings }
+  return { ...replication, configs: configs(), expiresByAge: expiresByAge(effective), warnings }
 }

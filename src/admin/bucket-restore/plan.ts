@@ -7,7 +7,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { type CheckOptions, checkTopics } from '../restore-engine/checks.ts'
 import type { Finding } from '../restore-engine/findings.ts'
-import { isRestorableKey, type NewCluster, readCluster, type TopicState } from '../restore-engine/new-cluster.ts'
+import { isRestorableKey, type NewCluster, restoredReplication, readCluster, type TopicState } from '../restore-engine/new-cluster.ts'
 import { expiresByAge } from '../restore-engine/retention.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
 import { holesText, type PartitionHistory } from './history.ts'
@@ -75,7 +75,7 @@ function planTopic(
     sourceClusterId: topic.clusterId,
     sourceTopicId: topic.sourceId,
     partitionCount: partitions.length,
-    replicationFactor: options.replicationFactor ?? Math.min(replicationFactor, cluster.brokerCount),
+    ...restoredReplication(options.replicationFactor, replicationFactor, cluster),
     configs: [...new Map([...kept, ...(options.configs ?? [])].map(({ name, value }) => [name, { name, value }])).values()],
     leaderEpoch: partitions.reduce((max, it) => Math.max(max, it.epochs.at(-1)?.epoch ?? 0), 0),
     partitions,

@@ -102,7 +102,7 @@ function copyWithOffset(record: ConsumedRecord): RecordToProduce {
 async function createTarget(client: AdminClient, original: TopicDivergence, name: string): Promise<void> {
   const [described] = await describeTopics(client, [original.name])
   const replicationFactor = await targetReplicationFactor(client, described)
-  await createCopyTopic(client, { name, partitions: original.partitions.length, replicationFactor })
+  await createCopyTopic(client, { name, partitions: original.partitions.length, replicationFactor, factorCopiedFrom: original.name })
 }
 
 /** The original offsets by partition. It first waits for the writes of an interrupted run to commit. */

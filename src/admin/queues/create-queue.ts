@@ -219,11 +219,12 @@ async function validateSettings(client: AdminClient, queue: NewQueue, parts: Exi
 function newTopics(queue: NewQueue, { topic, deadLetterTopicName }: ExistingParts, wanted: CreationFacts['wanted']): NewTopics {
   const { name, partitions } = queue
   const replicationFactor = topic?.replicationFactor ?? queue.replicationFactor
+  const factorCopiedFrom = topic === null ? undefined : name
   const own = topic?.settings.own ?? new Map(wanted.topic.map((it) => [it.name, it.value]))
   return {
     topic: { name, partitions, replicationFactor, configs: wanted.topic },
-    'dead-letter-topic': { name: deadLetterTopicName, partitions: 1, replicationFactor, configs: wanted.dead },
-    'timer-topic': newTimerTopic(name, replicationFactor, own),
+    'dead-letter-topic': { name: deadLetterTopicName, partitions: 1, replicationFactor, factorCopiedFrom, configs: wanted.dead },
+    'timer-topic': { ...newTimerTopic(name, replicationFactor, own), factorCopiedFrom },
   }
 }
 

@@ -242,7 +242,7 @@ export class Mover {
   }
 
   private async startWave(client: AdminClient, wave: readonly Move[]): Promise<Map<string, AdminError>> {
-    const errors = await reassign(client, wave)
+    const errors = await reassign(client, wave, { keepFactor: wave.every((it) => it.to.length === it.from.length) })
     for (const [name, { code }] of errors) this.skipped.set(name, `the controller refused it with ${code}`)
     this.pending = this.pending.filter((it) => !errors.has(nameOf(it)))
     this.activate(wave.filter((it) => !errors.has(nameOf(it))))

@@ -1,6 +1,7 @@
 // The controller's APIs for reassignments and preferred leader elections.
 import { chunked } from '../../base/grouped.ts'
 import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { safeReplicationFactor } from '../../config/default-min-isr.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
@@ -89,6 +90,16 @@ export async function reassign(
     }
   }
   return errors
+}
+
+/** Keeps a topic from growing with the cluster. A reassignment to the present replicas moves nothing, but counts as a choice. */
+export async function keepReplicationFactor(
+  client: AdminClient,
+  [first]: readonly (TopicPartition & { readonly replicas: readonly NodeId[] })[],
+): Promise<void> {
+  if (first === undefined || first.replicas.length >= safeReplicationFactor) return
+  const [error] = (await reassign(client, [{ ...first, to: first.replicas }])).values()
+  if (error !== undefined) throw error
 }
 
 /** Returns the number of leaders that changed. A partition whose preferred replica is not in sync keeps its leader. */

@@ -6,6 +6,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
+import { limitedByHosts } from '../../protocol/default-replication-field.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 
 /** `exists` means that another topic has the name. */
@@ -64,4 +65,13 @@ async function readBrokers(client: AdminClient) {
   const outcome = await client.retrying({}, read, (it) => it instanceof AdminError)
   if (outcome instanceof AdminError) throw outcome
   return outcome
+}
+
+/**
+ * The replication factor of a restored topic, as fields of its request. A backup does not show whether a user chose the earlier factor. With
+ * a replica on every broker, the topic could not have had more, so it grows with the cluster.
+ */
+export function restoredReplication(chosen: number | undefined, earlier: number, { brokerCount }: NewCluster) {
+  if (chosen !== undefined || earlier < brokerCount) return { replicationFactor: chosen ?? earlier }
+  return { replicationFactor: brokerCount, ...limitedByHosts }
 }

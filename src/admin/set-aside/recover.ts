@@ -80,7 +80,7 @@ async function prepareTarget(client: AdminClient, entries: readonly SetAsideEntr
   const brokersUp = (await describeCluster(client)).brokers.filter((it) => !it.isFenced).length
   const partitions = entries.reduce((count, it) => Math.max(count, it.partition + 1), original?.partitions.length ?? 0)
   const replicationFactor = Math.min(brokersUp, (await targetReplicationFactor(client, original)) ?? replicationFactorDefault)
-  await createCopyTopic(client, { name, partitions, replicationFactor })
+  await createCopyTopic(client, { name, partitions, replicationFactor, factorCopiedFrom: original?.name ?? '' })
   return partitions
 }
 

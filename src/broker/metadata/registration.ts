@@ -17,6 +17,7 @@ import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerView } from '../replication/partition-replica.ts'
 import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
 import { mirroringFeature } from '../../metadata/mirrors.ts'
+import { growthFeature } from '../../metadata/replica-growth.ts'
 import { replicationFeatures } from '../../metadata/replication-defaults.ts'
 import { tieringFeature } from '../../metadata/tiered-topics.ts'
 import { clientIdOf } from '../../protocol/senders.ts'
@@ -40,6 +41,7 @@ export function registrationOf(config: ServerConfig) {
       queueControlFeature,
       consoleLoginsFeature,
       ...replicationFeatures(config),
+      growthFeature(config),
       ...(config.tieredStorage.isEnabled ? [tieringFeature] : []),
       ...sessionFeatures(sessionTimesOf(config)),
       ...hostFeatures(config.hostId),

@@ -1,5 +1,6 @@
 import { readClusterState } from '../../admin/health/read-state.ts'
 import { plannedBrokers } from '../../admin/rebalance/plan-file.ts'
+import { keepReplicationFactor } from '../../admin/rebalance/reassignments.ts'
 import { ongoingMoves } from '../../admin/rebalance/rebalance.ts'
 import { planReplicationFactor } from '../../admin/rebalance/replication-factor.ts'
 import { CommandError, type Context } from './context.ts'
@@ -19,7 +20,10 @@ export async function changeReplicationFactor(
     )
   const partitions = state.partitions.filter((it) => it.topic === topic)
   const plan = planReplicationFactor(plannedBrokers(state), partitions, factor)
-  if (plan.moves.length === 0) return false
+  if (plan.moves.length === 0) {
+    if (!flags.dryRun) await keepReplicationFactor(context.client, partitions)
+    return false
+  }
   const finished = flags.dryRun ? null : await runMoves(context, state, plan, [], flags)
   if (finished !== null && finished.notMoved.length > 0)
     throw new CommandError(`The reassignment of topic ${topic} was cancelled or replaced by another command.`)

@@ -1,8 +1,8 @@
-import { atLeast, between, type ConfigKey, int, long, string } from '../config-key.ts'
+import { atLeast, between, boolean, type ConfigKey, int, long, string } from '../config-key.ts'
 
 const mode = 'cluster-wide'
 
-/** The keys of automatic replica repair and balancing. The active controller reads them. */
+/** The keys of the controller's automatic moves. The active controller reads them. */
 export const repairKeys = {
   repairDelayMs: long('odradek.replica.repair.delay.ms', -1, 'high', {
     mode,
@@ -17,7 +17,7 @@ export const repairKeys = {
   bytesPerSecond: long('odradek.replica.repair.bytes.per.second', 32 * 1024 ** 2, 'medium', {
     mode,
     valid: atLeast(10_000),
-    does: 'Rate at which each broker copies replicas for automatic repair and balancing.',
+    does: 'Rate at which each broker copies replicas for automatic repair, balancing and growth.',
   }),
   balanceDelayMs: long('odradek.replica.balance.delay.ms', -1, 'medium', {
     mode,
@@ -30,6 +30,10 @@ export const repairKeys = {
     mode,
     valid: between(20, 100),
     does: 'Disk usage above which balancing moves replicas away. It fills no disk beyond 10 percentage points less.',
+  }),
+  isGrowthEnabled: boolean('odradek.replica.growth.enable', true, 'medium', {
+    mode,
+    does: 'When hosts join, the controller [adds replicas](../operations/repair.md#grow-a-small-cluster) to the topics whose replication factor nobody chose, up to three.',
   }),
 } satisfies Record<string, ConfigKey>
 

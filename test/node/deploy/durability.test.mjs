@@ -83,12 +83,12 @@ if (runsAllVariants)
     },
   )
 
-void test('the chart names replication factors only for the further pods of a single voter', { skip: without('helm') }, () => {
+void test('the chart names no replication factor, so that topics grow with its pods', { skip: without('helm') }, () => {
   const factorsOf = (values) => {
     const { env } = render(values).find((it) => it.kind === 'StatefulSet').spec.template.spec.containers[0]
     return env.filter((it) => /REPLICATION_FACTOR|MIN_I/.test(it.name)).map((it) => it.value)
   }
   assert.deepEqual([factorsOf({}), factorsOf({ controllers: 1 })], [[], []])
-  assert.deepEqual(factorsOf({ controllers: 1, replicas: 2 }), ['2', '2', '2', '2'])
-  assert.deepEqual(factorsOf({ controllers: 1, replicas: 4 }), ['3', '3', '3', '3'])
+  assert.deepEqual(factorsOf({ controllers: 1, replicas: 2 }), [])
+  assert.deepEqual(factorsOf({ controllers: 1, replicas: 4 }), [])
 })

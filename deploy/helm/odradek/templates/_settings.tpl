@@ -85,14 +85,8 @@ fi
 
 {{/* The broker settings that `config` can override, as YAML. */}}
 {{- define "odradek.defaultSettings" -}}
-{{- $replicas := include "odradek.replicas" . | int -}}
 {{- if gt (int .Values.controllers) 1 }}
 odradek.replica.repair.delay.ms: 900000
-{{- else if gt $replicas 1 }}
-# The only voter cannot know that further pods are starting, and would give an early topic one replica.
-{{- range list "default" "offsets.topic" "transaction.state.log" "share.coordinator.state.topic" }}
-{{ . }}.replication.factor: {{ min $replicas 3 }}
-{{- end }}
 {{- end }}
 {{- with include "odradek.durability" . }}
 log.flush.interval.messages: {{ eq . "fsync" | ternary "1" "9223372036854775807" | quote }}

@@ -39,7 +39,7 @@ export const controllerFamilies = {
     'Partitions with a replica on a lost broker whose replacement has not started.',
   ),
   repairsBlocked: gauge('odradek_controller_repairs_blocked', 'Partitions whose repair cannot proceed. 0 on a standby.', ['reason']),
-  automaticMoves: gauge('odradek_controller_automatic_moves', 'Ongoing reassignments that repair or balancing has started.'),
+  automaticMoves: gauge('odradek_controller_automatic_moves', 'Ongoing reassignments that repair, growth or balancing has started.'),
   automaticMovesCompleted: counter(
     'odradek_controller_automatic_moves_completed_total',
     'Automatic moves completed since this controller became active.',

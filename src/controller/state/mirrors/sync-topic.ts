@@ -3,6 +3,8 @@ import { ResourceType } from '../../../metadata/configs-image.ts'
 import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import { addsTopics, blankMirror, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
+import { derivedReplicationField, limitedByHosts } from '../../../protocol/default-replication-field.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { alterResource } from '../configs/alter-configs.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
@@ -17,7 +19,7 @@ import { followsQueue } from '../../../metadata/queue-parts.ts'
 import { enter, staleVersion } from './transitions.ts'
 
 export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][number]
-type TopicShape = Pick<TopicUpdate, 'name' | 'partitionCount' | 'configs'> & { readonly replicationFactor?: number }
+type TopicShape = Pick<TopicUpdate, 'name' | 'partitionCount' | 'configs'> & Tagged & { readonly replicationFactor?: number }
 
 const context = { version: 0, isFromLink: true }
 
@@ -36,7 +38,8 @@ export function createWithState(state: ControllerState, wanted: TopicShape, mirr
   if (partitionCount < 1 || partitionCount > partitionsPerRequestMax) return invalidPartitionCount
   writeMirror(state, name, mirror, out)
   const replicationFactor = chosen === -1 ? defaultReplicationFactor(state) : chosen
-  const topic = { name, numPartitions: partitionCount, replicationFactor, assignments: [], configs }
+  const origin = chosen === -1 ? limitedByHosts : derivedReplicationField.copy(wanted, {})
+  const topic = { name, numPartitions: partitionCount, replicationFactor, assignments: [], configs, ...origin }
   const [result] = createTopics(state, { topics: [topic], timeoutMs: 0, validateOnly: false }, context, out).topics
   return { errorCode: result?.errorCode ?? done.errorCode, errorMessage: result?.errorMessage ?? null }
 }

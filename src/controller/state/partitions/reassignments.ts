@@ -1,11 +1,13 @@
 import type { NodeId } from '../../../base/units.ts'
+import { safeReplicationFactor } from '../../../config/default-min-isr.ts'
 import { isInIsrOrElr, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
-import { done, type Outcome, refused } from '../outcome.ts'
+import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
 import { changeContext, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { markReplicasChosen } from '../topics/growth-marks.ts'
 import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
@@ -20,6 +22,7 @@ type ListResponse = ControllerResponse<'listPartitionReassignments'>
  */
 export function alterPartitionReassignments(state: ControllerState, request: AlterRequest, out: RecordBatch): AlterResponse {
   const seen = new Set<string>()
+  const chosen = new Set<string>()
   const responses = request.topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex, replicas }) => {
@@ -28,9 +31,13 @@ export function alterPartitionReassignments(state: ControllerState, request: Alt
         ? refused('INVALID_REQUEST', `Partition ${name}-${partitionIndex} is named more than once.`)
         : alterOne(state, name, partitionIndex, replicas, request.allowReplicationFactorChange, out)
       seen.add(key)
+      // A rebalance or a drain forbids a change of the factor, and so chooses none.
+      const isSmall = replicas !== null && replicas.length < safeReplicationFactor
+      if (isSmall && request.allowReplicationFactorChange && !isRefused(outcome)) chosen.add(name)
       return { partitionIndex, ...outcome }
     }),
   }))
+  for (const topic of [...chosen].flatMap((name) => state.image.topics.byName(name) ?? [])) markReplicasChosen(state, topic, out)
   const { allowReplicationFactorChange } = request
   return { allowReplicationFactorChange, errorCode: ErrorCode.NONE, errorMessage: null, responses }
 }

@@ -1,3 +1,4 @@
+import { unreachable } from '../../../base/assert.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
@@ -52,7 +53,9 @@ export class Cancellations {
       const { partition, kind, target } = copy
       const isStalled = now - (this.progress.get(target)?.since ?? now) >= withoutProgressMsMax
       const reason =
-        whyUnwanted(input, copy) ?? (isStalled ? `broker ${target} has copied nothing for ${withoutProgressMsMax / 1000} s` : null)
+        whyUnwanted(input, copy) ??
+        whyTargetUnfit(input, copy) ??
+        (isStalled ? `broker ${target} has copied nothing for ${withoutProgressMsMax / 1000} s` : null)
       if (reason === null || moves.isChanged(partition) || !moves.cancel(partition, kind, target)) continue
       if (isStalled) this.failedUntil.set(`${keyOf(partition)}:${target}`, now + retryDelayMs)
       reasons.push(reason)
@@ -72,14 +75,23 @@ export class Cancellations {
   }
 }
 
-function whyUnwanted({ state, settings, missing, reports }: RoundInput, { kind, partition, target }: Copy): string | null {
-  if (kind === 'repair') {
-    if (settings.repairDelayMs === Infinity) return 'repair is disabled'
-    if (partition.removingReplicas.some((id) => partition.isr.includes(id))) return 'the lost replica is in sync again'
-  } else {
-    if (settings.balanceDelayMs === Infinity) return 'balancing is disabled'
-    if (missing.lost.size > 0) return 'a repair takes precedence'
+function whyUnwanted({ settings, missing }: RoundInput, { kind, partition }: Copy): string | null {
+  switch (kind) {
+    case 'repair':
+      if (settings.repairDelayMs === Infinity) return 'repair is disabled'
+      return partition.removingReplicas.some((id) => partition.isr.includes(id)) ? 'the lost replica is in sync again' : null
+    case 'grow':
+      return settings.isGrowthEnabled ? null : 'growth is disabled'
+    case 'fill':
+    case 'relieve':
+      if (settings.balanceDelayMs === Infinity) return 'balancing is disabled'
+      return missing.lost.size > 0 ? 'a repair takes precedence' : null
+    default:
+      return unreachable(kind)
   }
+}
+
+function whyTargetUnfit({ state, missing, reports }: RoundInput, { partition, target }: Copy): string | null {
   if (missing.lost.has(target) || missing.forMs(target) >= targetMissingMsMax) return `broker ${target} is missing`
   if (isInMaintenance(state.image, target)) return `broker ${target} is in maintenance`
   if (!hasOnlineDirectory(state, partition, target)) return `the log directory on broker ${target} is offline`

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts'
-import type { NodeId } from '../../../base/units.ts'
+import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import { isInIsrOrElr, type PartitionImage, targetReplicas } from '../../../metadata/partition-image.ts'
 import { type AutomaticMove, isOngoing, type MoveKind } from '../../../metadata/repair-state.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
@@ -10,11 +10,12 @@ import { changeContext, type ControllerState, hostIn, type RecordBatch } from '.
 export interface Replacement {
   readonly kind: MoveKind
   readonly partition: PartitionImage
+  /** `NO_NODE` adds a replica. */
   readonly from: NodeId
   readonly to: NodeId
 }
 
-/** The controller's own reassignments during one round. Every record that repair or balancing writes for a partition comes from here. */
+/** The controller's own reassignments during one round. Every record that an automatic move writes for a partition comes from here. */
 export class Moves {
   /** By the partition's state at the start of the round. */
   readonly ongoing = new Map<PartitionImage, AutomaticMove>()
@@ -32,7 +33,7 @@ export class Moves {
       const partition = state.image.partition(move.topicId, move.partition)
       if (partition === undefined) continue
       if (isOngoing(move, partition)) this.ongoing.set(partition, move)
-      else if (!move.removing.some((id) => partition.replicas.includes(id))) this.completed.push(move)
+      else if (hasCompleted(move, partition)) this.completed.push(move)
     }
   }
 
@@ -48,6 +49,10 @@ export class Moves {
 
   /** Drops an incomplete copy, and keeps the replica that it was to replace. Returns false if that would put two replicas on one host. */
   cancel(partition: PartitionImage, kind: MoveKind, copy: NodeId): boolean {
+    if (kind === 'grow') {
+      this.replace({ kind, partition, from: copy, to: NO_NODE })
+      return true
+    }
     const hosts = targetReplicas(partition).flatMap((id) => (id === copy ? [] : hostIn(this.state, id)))
     const possible = partition.removingReplicas.filter((id) => !hosts.includes(hostIn(this.state, id)))
     const original = possible.find((id) => partition.isr.includes(id)) ?? possible[0]
@@ -59,9 +64,10 @@ export class Moves {
     const { topicId } = partition
     const topic = this.state.image.topics.byId(topicId)
     assert(topic !== undefined && partition.leader >= 0 && !this.isChanged(partition), 'a move changes an online partition once')
+    const replaced = [...targetReplicas(partition), NO_NODE].map((id) => (id === from ? to : id))
     const target = reassignedTo(
       partition,
-      targetReplicas(partition).map((id) => (id === from ? to : id)),
+      replaced.filter((id) => id !== NO_NODE),
     )
     const draft = partitionChange(partition, target, changeContext(this.state, topic, partition))
     if (draft !== null) this.out.add('partitionChange', draft)
@@ -70,6 +76,10 @@ export class Moves {
     if (adding.length === 0) this.ongoing.delete(partition)
     else this.ongoing.set(partition, { kind, topicId, partition: partition.partition, adding, removing })
   }
+}
+
+function hasCompleted({ kind, adding, removing }: AutomaticMove, { replicas }: PartitionImage): boolean {
+  return kind === 'grow' ? adding.every((id) => replicas.includes(id)) : !removing.some((id) => replicas.includes(id))
 }
 
 /** The new replicas that do not have all acknowledged records yet. */

@@ -18,9 +18,6 @@ const explanations: Readonly<Record<BlockReason, string>> = {
   reassigning: 'an operator\'s reassignment is in progress. Wait for it, or stop it with "odradek rebalance cancel".',
 }
 
-/** After this many refusals the wave is as good as full, and a round stops looking for targets. */
-const deferredMax = 1000
-
 export interface RepairNeeds {
   /** Partitions with a lost replica whose replacement has not started. */
   readonly waiting: number
@@ -54,7 +51,7 @@ function maybeRepair(round: Round, partition: PartitionImage): BlockReason | nul
   if (isReassigning(partition) && !moves.ongoing.has(partition)) return 'reassigning'
   // A move whose copy is complete is waiting for min ISR, which takes the replacement of the next lost replica.
   if (incompleteCopies(partition).length > 0) return null
-  if (round.deferred >= deferredMax && !moves.ongoing.has(partition)) return null
+  if (round.isWaveFull && !moves.ongoing.has(partition)) return null
   const holders = targetReplicas(partition)
   // A lost replica in the ELR is still a complete copy, so it goes last.
   const lost = holders
@@ -74,12 +71,7 @@ function maybeRepair(round: Round, partition: PartitionImage): BlockReason | nul
   const crowding = Math.min(...fitting.map((it) => it.crowding))
   // A broker in a better rack may just be restarting. The last copy does not wait for it.
   if (partition.isr.length > 1 && optionsAmong(missing.expected).some((it) => it.crowding < crowding)) return null
-  const best = fitting
-    .filter((it) => it.crowding === crowding)
-    .sort(
-      ({ to: a }, { to: b }) =>
-        round.replicasOn(a) - round.replicasOn(b) || round.topicReplicasOn(a, partition) - round.topicReplicasOn(b, partition),
-    )
+  const best = fitting.filter((it) => it.crowding === crowding).sort((a, b) => round.compareLoads(a.to, b.to, partition))
   for (const { from, to } of best) if (round.maybeStart({ kind: 'repair', partition, from, to })) break
   return null
 }

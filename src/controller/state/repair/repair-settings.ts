@@ -3,7 +3,7 @@ import { repairKeys } from '../../../config/tables/repair.ts'
 import { clusterSetting, type ControllerState } from '../state.ts'
 
 /** A disabled delay is Infinity. */
-export type RepairSettings = Readonly<Record<keyof typeof repairKeys, number>>
+export type RepairSettings = { readonly [K in keyof typeof repairKeys]: K extends 'isGrowthEnabled' ? boolean : number }
 
 export function repairSettings(state: ControllerState): RepairSettings {
   const read = (key: ConfigKey): number => {
@@ -16,5 +16,6 @@ export function repairSettings(state: ControllerState): RepairSettings {
     bytesPerSecond: read(repairKeys.bytesPerSecond),
     balanceDelayMs: read(repairKeys.balanceDelayMs),
     diskPercentMax: read(repairKeys.diskPercentMax),
+    isGrowthEnabled: clusterSetting(state, repairKeys.isGrowthEnabled) === true,
   }
 }

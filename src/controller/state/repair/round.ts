@@ -1,4 +1,4 @@
-import type { NodeId, Uuid } from '../../../base/units.ts'
+import { NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import { type PartitionImage, targetReplicas } from '../../../metadata/partition-image.ts'
 import type { DiskSpace, Topology } from '../balancer/placement-rules.ts'
@@ -13,6 +13,8 @@ import type { StorageReports } from './storage-reports.ts'
 
 /** Moves that wait for a leader or for min ISR are outside the wave, but all must fit into one config value. */
 const storedMovesMax = defaultWaveLimits.movesMax + 100
+/** After this many refusals the wave is as good as full, and a round stops looking for targets. */
+const deferredMax = 1000
 
 export interface RoundInput {
   readonly state: ControllerState
@@ -34,7 +36,7 @@ interface Load {
 /** The cluster as one round of planning sees it, including the moves that the round has started. Building it visits every replica. */
 export class Round {
   /** The moves that had to wait for a later wave. */
-  deferred = 0
+  private deferred = 0
   readonly input: RoundInput
   readonly topology: Topology
   /** The brokers that may get replicas if they have the space. */
@@ -59,6 +61,10 @@ export class Round {
     this.wave = new Wave(copying.map((it) => ({ source: it.leader, targets: incompleteCopies(it), bytes: this.sizeOf(it) })))
   }
 
+  get isWaveFull(): boolean {
+    return this.deferred >= deferredMax
+  }
+
   loadOf(id: NodeId): Load {
     const load = this.loads.getOrInsertComputed(id, () => ({ partitions: new Set(), byTopic: new Map(), preferredLeaders: 0, bytes: 0 }))
     return load
@@ -70,6 +76,11 @@ export class Round {
 
   topicReplicasOn(id: NodeId, { topicId }: PartitionImage): number {
     return this.loadOf(id).byTopic.get(topicId) ?? 0
+  }
+
+  /** Orders the targets for a replica of the partition, the emptiest first. */
+  compareLoads(a: NodeId, b: NodeId, partition: PartitionImage): number {
+    return this.replicasOn(a) - this.replicasOn(b) || this.topicReplicasOn(a, partition) - this.topicReplicasOn(b, partition)
   }
 
   sizeOf(partition: PartitionImage): number {
@@ -102,7 +113,7 @@ export class Round {
     }
     moves.start(replacement)
     const isPreferred = partition.replicas[0] === from
-    this.count(from, partition, bytes, isPreferred, -1)
+    if (from !== NO_NODE) this.count(from, partition, bytes, isPreferred, -1)
     this.count(to, partition, bytes, isPreferred, 1)
     this.expect(to, bytes)
     return true

@@ -1,4 +1,5 @@
 import { countBy } from '../../../base/grouped.ts'
+import { safeReplicationFactor } from '../../../config/default-min-isr.ts'
 import { firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import { targetReplicas } from '../../../metadata/partition-image.ts'
@@ -9,6 +10,7 @@ import { done, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { addPartition, newPartition, type NewPartition, placePartitions } from './create-topics.ts'
+import { markReplicasChosen } from './growth-marks.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { protectionRefusal } from './topic-protection.ts'
 
@@ -62,6 +64,7 @@ export function growTopic(
   const throttled = chargeMutations(context, partitions.length)
   if (throttled !== null) return throttled
   if (out === null) return done
+  if (requested.assignments?.some((it) => it.brokerIds.length < safeReplicationFactor)) markReplicasChosen(state, topic, out)
   const { configs } = state.image
   const chosenMinIsr = state.rules.minIsr(configs.ofTopic(topic.name), configs.clusterDefaults())
   // Epochs below the promotion epoch mark the records that were mirrored.

@@ -15,8 +15,10 @@ import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import { unsupportedKeyRefusal } from '../configs/key-support.ts'
 import { chooseLeader, type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
+import { derivedReplicationField } from '../../../protocol/default-replication-field.ts'
 import { restoreStateField, restoreTopicField, type TopicRestore } from '../../../protocol/deleted-topics.ts'
 import { withReplicationFactor } from './replication-factor.ts'
+import { markNewTopic } from './growth-marks.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { brokersInMaintenance } from '../../../metadata/maintenance.ts'
@@ -119,13 +121,18 @@ function createOnFirstUse(state: ControllerState, { name }: Topic, context: Requ
   const queue = queueOfTimerName(state.image, name)
   if (queue === null || !mayHaveTimers(state.image, queue))
     return refused('POLICY_VIOLATION', `Topic ${name} is not the pending timer topic of a writable queue.`)
-  return createTopic(state, creatableTimerTopic(state.image, queue), context, out)
+  const topic = { ...creatableTimerTopic(state.image, queue), ...derivedReplicationField.write({ copiedFrom: queue }) }
+  return createWithDefaults(state, topic, context, out)
 }
 
 function createWithDefaults(state: ControllerState, requested: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const isPlaced = requested.assignments.length === 0 && !restoreTopicField.isIn(requested)
   const topic = isPlaced ? withReplicationFactor(state, requested) : requested
-  return 'errorCode' in topic ? topic : createTopic(state, topic, context, out)
+  if ('errorCode' in topic) return topic
+  const result = createTopic(state, topic, context, out)
+  const { topicId = NO_UUID, replicationFactor = -1 } = result
+  if (out !== null && topicId !== NO_UUID) markNewTopic(state, requested, topicId, replicationFactor, out)
+  return result
 }
 
 /** A null `out` only validates. */

@@ -2,7 +2,7 @@
 //
 // Promise: the topic gets three replicas, or one on each host. It never gets fewer because a registered broker is away, or because a voter
 // has not started yet. Beyond the promise: nothing announces a broker that is no voter, so such brokers are awaited only while nodes keep
-// joining. Their topics keep their replicas when hosts are added later.
+// joining. Topics that were created before them grow afterwards (plan-growth.ts).
 import { unreachable } from '../../../base/assert.ts'
 import { defaultMinIsr, MIN_ISR, safeMinIsr, safeReplicationFactor } from '../../../config/default-min-isr.ts'
 import { hasControllerRegistration } from '../../../metadata/metadata-version.ts'

@@ -156,4 +156,11 @@ export const durableMutants = [
     edits: [{ file: replicationFactor, find: 'joins.isRecent && !isPlannedSmall', replace: 'false' }],
     detectors: replicationDefault,
   },
+  {
+    name: 'a topic with a chosen replication factor grows',
+    history: 'An internal topic has no mark, and only the brokers know its key',
+    rule: 'D-8',
+    edits: [{ file: 'controller/state/repair/plan-growth.ts', find: '(topic) => followsHosts(image, topic)', replace: '() => true' }],
+    detectors: [{ test: 'broker/cluster-tests/durability/replica-growth.test.ts' }],
+  },
 ]
