@@ -359,7 +359,7 @@ export const logEvents = {
     'timeouts-extended': 'A controller has lengthened its timeouts, because disks, links or CPUs are slow. Failover takes longer.',
     'timeouts-restored': 'A controller uses its configured timeouts again.',
     'quorum-leader': 'The leader of the metadata quorum changed.',
-    'replica-moves-started': 'The controller has started reassignments to replace lost replicas, fill a new broker or relieve a disk.',
+    'replica-moves-started': 'The controller has started reassignments to replace or add replicas, fill a new broker or relieve a disk.',
     'replica-moves-ended': 'Automatic reassignments have completed, or were cancelled for the given reason.',
     'replica-repair-blocked': 'The replicas of a lost broker cannot be replaced. The line gives the reason and the remedy.',
     'controller-unreachable': 'Most brokers send no heartbeats to the active controller, so it resigns.',

@@ -90,7 +90,7 @@ function planData(plan: BackupRestorePlan) {
     cutAt,
     omissions,
     holes: plan.holes,
-    topics: plan.topics.map(({ partitions: _partitions, exemptKeys: _exemptKeys, ...rest }) => rest),
+    topics: plan.topics.map(({ partitions: _partitions, exemptKeys: _exemptKeys, unknownTags: _tags, ...rest }) => rest),
     schemas: {
       missing: plan.schemas.missing.map(({ subject, version, id }) => ({ subject, version, id })),
       settings: plan.schemas.settings,

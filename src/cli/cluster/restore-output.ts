@@ -16,7 +16,7 @@ export function sizeOf(topics: readonly PlannedTopic[]): number {
 /** The plan without its lists of segments. */
 export function planData({ clusterId, topics, findings }: RestorePlan) {
   const summary = ({ partitions }: PlannedTopic) => partitions.map(({ segments: _segments, epochs: _epochs, ...rest }) => rest)
-  return { clusterId, findings, topics: topics.map((it) => ({ ...it, partitions: summary(it) })) }
+  return { clusterId, findings, topics: topics.map(({ unknownTags: _tags, ...it }) => ({ ...it, partitions: summary(it) })) }
 }
 
 export function planLines({ clusterId, topics, findings }: RestorePlan, now: Timestamp): string[] {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { keepReplicationFactor, reassign } from '../../../admin/rebalance/reassignments.ts'
+import { restoreTopic } from '../../../admin/restore/restore-topic.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../../admin/topic-changes.ts'
 import { describeTopic } from '../../../admin/topics.ts'
 import { joinWaitMs } from '../../../controller/state/cluster/node-joins.ts'
@@ -17,6 +18,7 @@ import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../../p
 import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { ask, batchOf, produceRaw, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../../sim/cluster-world.ts'
+import { start as startWithBackups } from '../backups/backup-restore-fixture.test.ts'
 
 const defaults = ['t', OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC]
 const small = {
@@ -92,11 +94,8 @@ for (const [name, options] of [
     await world.run(createTopic(world.admin(), { name: 'strict', configs }))
     const written = await fill(world, 't')
     await fill(world, 'strict')
-    const commit = { groupId: 'g', topics: [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: 7 }] }] }
-    await ask(world, first, apis.offsetCommit, {
-      ...commit,
-      topics: commit.topics.map((it) => ({ ...it, topicId: partitionsOf(world, 't')[0]?.topicId ?? '' })),
-    })
+    const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: null }]
+    await ask(world, first, apis.offsetCommit, { groupId: 'g', topics: [{ name: 't', partitions }] }, 9)
     const offsetRecords = world.recordsOf(first, OFFSETS_TOPIC, 0).length
     assert.ok(offsetRecords > 0)
 
@@ -238,3 +237,28 @@ test('a deleted topic leaves no mark', async () => {
   await world.clock.advance(2_000)
   assert.deepEqual(markedTopicIds(world.image()), [])
 })
+
+test('a deleted topic that is restored on its only host grows', async () => {
+  const { world } = await firstHost(oneVoter)
+  const admin = world.admin()
+  await write(world, 't', 'a')
+  await world.run(deleteTopic(admin, await world.run(describeTopic(admin, 't'))))
+  await world.clock.advance(2_000)
+  await world.run(restoreTopic(admin, 't'))
+  await joinOthers(world)
+  assert.deepEqual(textsOf(world.recordsOf(3, 't', 0)), ['a'])
+})
+
+for (const [replicationFactor, expected] of [
+  [undefined, 3],
+  [1, 1],
+] as const)
+  test(`a restore to one broker with replication factor ${replicationFactor} ends with ${expected} replica(s)`, async () => {
+    const { world, backUp, restore, data } = await startWithBackups(3, {}, oneVoter)
+    await backUp([{ logs: [{ batches: [data(0, ['a'])] }] }])
+    for (const id of [2, 3]) await world.stop(id)
+    await restore({ replicationFactor })
+    assert.deepEqual(factorsOf(world, ['t']), [1])
+    await joinOthers(world)
+    assert.deepEqual(factorsOf(world, ['t']), [expected])
+  })
