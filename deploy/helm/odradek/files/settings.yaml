@@ -283,6 +283,7 @@ broker:
   odradek.remote.upload.max.delay.ms: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.replica.balance.delay.ms: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.replica.balance.disk.percent: {"pattern":"[+-]?\\d+","min":20,"max":100,"expected":"an integer of at least 20 and at most 100"}
+  odradek.replica.growth.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.replica.repair.bytes.per.second: {"pattern":"[+-]?\\d+","min":10000,"isLong":true,"expected":"an integer of at least 10000"}
   odradek.replica.repair.delay.ms: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.replica.repair.max.missing.percent: {"pattern":"[+-]?\\d+","min":0,"max":100,"expected":"an integer of at least 0 and at most 100"}
