@@ -199,6 +199,9 @@ test('concurrent calls are stored once and in order through lost responses, and 
 })
 
 test("a retry that meets another call's handshake is repeated, and stores its record once", async (t) => {
+  // With two leaders, the new connection could get a gateway, whose refusal costs a further attempt.
+  topic = 'one-leader'
+  await cluster.createTopic(topic, { partitions: 1, replicationFactor: 1 })
   const producer = await connect(safeProducer, { idempotent: true })
   await send(producer, 'a')
   await cluster.dropNextResponse('Produce')
