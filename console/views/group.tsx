@@ -5,10 +5,11 @@ import { useData } from '../lib/data.ts'
 import { count, duration, plural } from '../lib/format.ts'
 import { rights } from '../lib/rights.ts'
 import { href, navigate, type ViewProps } from '../lib/router.ts'
-import { Badge, Button, Card, ConfirmDialog, Loaded, Notice, Page, Stat, Stats, Table, Text } from '../ui/index.ts'
+import { Badge, Button, Card, Loaded, Notice, Page, Stat, Stats, Table, Text } from '../ui/index.ts'
 import { DeleteOffsets } from './groups/delete-offsets.tsx'
 import { nextRecordHref, type Partition, SkipRecord, StalledPartitions } from './groups/stalled-partitions.tsx'
 import { ResetOffsets } from './groups/reset-offsets.tsx'
+import { ConfirmLoss } from './lists/confirm-loss.tsx'
 import { FormDialog } from './lists/form-dialog.tsx'
 import { known } from './lists/known.tsx'
 
@@ -210,9 +211,9 @@ function ActiveGroup({
 }
 
 function DeleteGroup({ groupId, isShare, onClose }: { readonly groupId: string; readonly isShare: boolean; readonly onClose: () => void }) {
-  const send = (dryRun: boolean) => api<GroupDeletion>('DELETE', apiPath('groups', groupId), { query: { dryRun: String(dryRun) } })
+  const send = (dryRun: boolean, bound?: string) => api<GroupDeletion>('DELETE', apiPath('groups', groupId), { query: { dryRun, bound } })
   return (
-    <ConfirmDialog
+    <ConfirmLoss
       title="Delete group"
       confirmLabel="Delete group"
       danger
@@ -227,7 +228,7 @@ function DeleteGroup({ groupId, isShare, onClose }: { readonly groupId: string; 
           that joins later starts where <code>{isShare ? 'share.auto.offset.reset' : 'auto.offset.reset'}</code> says.
         </p>
       )}
-      apply={() => send(false)}
+      apply={(_preview, bound) => send(false, bound)}
       onDone={() => navigate(href(['groups']))}
       onClose={onClose}
     />

@@ -2,17 +2,18 @@ import { useState } from 'preact/hooks'
 import type { GroupDeletion } from '../../../src/admin/http/api/groups.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { plural } from '../../lib/format.ts'
-import { ConfirmDialog, SelectField, Text } from '../../ui/index.ts'
+import { SelectField, Text } from '../../ui/index.ts'
+import { ConfirmLoss } from '../lists/confirm-loss.tsx'
 import { FormDialog } from '../lists/form-dialog.tsx'
 import type { OffsetsDialogProps } from './reset-offsets.tsx'
 
 export function DeleteOffsets({ groupId, topics, onDone, onClose }: OffsetsDialogProps) {
   const [topic, setTopic] = useState(topics[0] ?? '')
   const [isReviewing, setReviewing] = useState(false)
-  const send = (dryRun: boolean) =>
-    api<GroupDeletion>('DELETE', apiPath('groups', groupId, 'offsets', topic), { query: { dryRun: String(dryRun) } })
+  const send = (dryRun: boolean, bound?: string) =>
+    api<GroupDeletion>('DELETE', apiPath('groups', groupId, 'offsets', topic), { query: { dryRun, bound } })
   return isReviewing ? (
-    <ConfirmDialog
+    <ConfirmLoss
       title="Remove offsets"
       confirmLabel="Remove offsets"
       danger
@@ -22,7 +23,7 @@ export function DeleteOffsets({ groupId, topics, onDone, onClose }: OffsetsDialo
           This deletes the group's {plural(it.offsetCount, 'offset')} in <Text value={topic} />. The topic and its records stay.
         </p>
       )}
-      apply={() => send(false)}
+      apply={(_preview, bound) => send(false, bound)}
       onDone={onDone}
       onClose={onClose}
     />

@@ -2,12 +2,18 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { brokerError, check, onlyResult } from '../../network/client/admin-error.ts'
+import { checkCountBound } from '../loss/bound.ts'
+import { deletedOffsets, type DeletionOptions, offsetsCount } from './deleted-offsets.ts'
 import { findGroup } from './describe-group.ts'
 
 const activeReason = 'it has active members; stop its consumers first'
 
 /** Deletes a group and its committed offsets. `validateOnly` only checks that the group exists and has no members. */
-export async function deleteGroup(client: AdminClient, groupId: string, { validateOnly = false } = {}): Promise<void> {
+export async function deleteGroup(
+  client: AdminClient,
+  groupId: string,
+  { validateOnly = false, bound }: DeletionOptions = {},
+): Promise<void> {
   const action = `delete group ${groupId}`
   if (validateOnly) {
     const group = await findGroup(client, groupId)
@@ -15,6 +21,7 @@ export async function deleteGroup(client: AdminClient, groupId: string, { valida
     if (group.members.length > 0) throw brokerError(ErrorCode.NON_EMPTY_GROUP, action, activeReason)
     return
   }
+  if (bound !== undefined) checkCountBound(bound, offsetsCount((await deletedOffsets(client, groupId)).length))
   let attempts = 0
   const body = () => {
     attempts += 1

@@ -2,7 +2,9 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { checkCountBound } from '../loss/bound.ts'
 import { withDeadLetterTopics } from '../queues/queue.ts'
+import { type DeletionOptions, offsetsCount } from './deleted-offsets.ts'
 import { describeGroup } from './describe-group.ts'
 import { committedOffsets } from './group-lag.ts'
 import { progressReport } from './progress-reports.ts'
@@ -10,7 +12,12 @@ import { progressReport } from './progress-reports.ts'
 const subscribedReason = 'its members read the topic; stop them or change their subscription first'
 
 /** Deletes a group's offsets in a topic that no member reads, and returns their number. A share group must have no members. */
-export async function deleteOffsets(client: AdminClient, groupId: string, topic: string, { validateOnly = false } = {}): Promise<number> {
+export async function deleteOffsets(
+  client: AdminClient,
+  groupId: string,
+  topic: string,
+  { validateOnly = false, bound }: DeletionOptions = {},
+): Promise<number> {
   const action = `delete the offsets of group ${groupId} in topic '${topic}'`
   const group = await describeGroup(client, groupId)
   const isShare = group.type === 'share'
@@ -26,6 +33,7 @@ export async function deleteOffsets(client: AdminClient, groupId: string, topic:
   if (group.members.some(({ assignment }) => assignment.some((it) => it.topic === topic)))
     throw brokerError(ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC, action, subscribedReason)
   if (validateOnly) return partitions.length
+  checkCountBound(bound, offsetsCount(partitions.length))
   const options = { errorCodes: (it: { readonly errorCode: number }) => [it.errorCode] }
   if (isShare) {
     const response = await client.toCoordinator(groupId, apis.deleteShareGroupOffsets, { groupId, topics: [{ topicName: topic }] }, options)

@@ -18,6 +18,8 @@ export interface LossPreview {
   readonly bound: LossBound
 }
 
+export type Count = Pick<RecordLoss, 'records' | 'laterRecords' | 'uncounted' | 'message'>
+
 interface IdentifiedTopic {
   readonly name: string
   readonly id: string
@@ -57,12 +59,12 @@ export function limitOf(topic: CountedTopic | undefined, partition: number): Off
 }
 
 /** `topics` are those that the change deletes. */
-export function countBound(loss: RecordLoss, topics: readonly IdentifiedTopic[] = []): LossBound {
+export function countBound(loss: Count, topics: readonly IdentifiedTopic[] = []): LossBound {
   return ['count', loss.records + loss.laterRecords, loss.uncounted.length, ...topics.map((it) => it.id)].join('~')
 }
 
 /** Takes the arguments of `countBound` as they are just before the change. Without a bound, any loss passes. */
-export function checkCountBound(bound: LossBound | undefined, loss: RecordLoss, topics: readonly IdentifiedTopic[] = []): void {
+export function checkCountBound(bound: LossBound | undefined, loss: Count, topics: readonly IdentifiedTopic[] = []): void {
   if (bound === undefined) return
   const [records, uncounted, ...ids] = fieldsOf(bound, countFormat)
   checkSameTopics(ids, topics)

@@ -66,6 +66,15 @@ export function checkSubjects(context: Context, subjects: readonly string[], opt
   refuseUnnamed(context, decideConsent(consentOf(context.flags.allowLoss), asked), options)
 }
 
+/**
+ * Follows the question of a command that lists its subjects instead of counting records. If the list has grown while the question was
+ * open, it asks once more, like `confirmLoss`.
+ */
+export async function confirmAdded(context: Context, shown: readonly string[], latest: readonly string[]): Promise<void> {
+  const added = [...new Set(latest).difference(new Set(shown))]
+  if (added.length > 0) await context.confirm(`The change now also affects ${abbreviated(added)}. Continue?`)
+}
+
 function byTopic(loss: RecordLoss): NamedLoss[] {
   return (loss.affectedTopics ?? [unknownSubject]).map((subject) => ({ subject, loss: { ...loss, affectedTopics: [subject] } }))
 }

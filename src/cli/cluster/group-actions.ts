@@ -1,13 +1,16 @@
 import { AdminError } from '../../network/client/admin-error.ts'
 import { deleteGroup } from '../../admin/groups/delete-group.ts'
 import { deleteOffsets } from '../../admin/groups/delete-offsets.ts'
+import { deletedOffsets, offsetsCount } from '../../admin/groups/deleted-offsets.ts'
 import type { GroupMember } from '../../admin/groups/describe-group.ts'
 import { describeGroupWithLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
 import { listGroups, seesAllGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, planSkip, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
 import { findVisibleTimerTopic } from '../../admin/queues/timer-topic.ts'
+import { partitionName } from '../../base/units.ts'
 import type { Position } from '../../client/records/positions.ts'
 import { moverGroupSuffix } from '../../protocol/queues/job-timers.ts'
+import { confirmAdded } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 
@@ -166,7 +169,8 @@ export async function remove(context: Context, ids: readonly string[], { topic =
   for (const groupId of groupIds) await deleteGroup(context.client, groupId, { validateOnly: true })
   for (const groupId of groupIds) await warnOfMoverGroup(context, groupId)
   if (!dryRun) {
-    await context.confirm(`Delete ${groupIds.length === 1 ? 'group' : 'groups'} ${groupIds.join(', ')} and the committed offsets?`)
+    const groups = `${groupIds.length === 1 ? 'group' : 'groups'} ${groupIds.join(', ')}`
+    await confirmDeletion(context, `Delete ${groups} and the committed offsets?`, groupIds)
     for (const [at, groupId] of groupIds.entries()) {
       await deleteGroup(context.client, groupId).catch((error: unknown) => {
         if (at === 0 || !(error instanceof AdminError)) throw error
@@ -184,10 +188,24 @@ async function removeOffsets(context: Context, groupIds: readonly string[], topi
   const offsets = `the offsets of ${groupIds.join(', ')} in ${topics.join(', ')}`
   await deleteAll(true)
   if (!dryRun) {
-    await context.confirm(`Delete ${offsets}?`)
+    await confirmDeletion(context, `Delete ${offsets}?`, groupIds, topics)
     await deleteAll(false)
   }
   context.print({ groupIds, topics, isApplied: !dryRun }, () => [`${dryRun ? 'Would delete' : 'Deleted'} ${offsets}.`])
+}
+
+async function confirmDeletion(context: Context, question: string, groupIds: readonly string[], topics?: readonly string[]): Promise<void> {
+  if (!context.asks) return context.confirm(question)
+  const list = async (): Promise<string[]> => {
+    const offsets: string[] = []
+    for (const groupId of groupIds)
+      for (const it of await deletedOffsets(context.client, groupId, topics))
+        offsets.push(`${partitionName(it.topic, it.partition)} of group ${groupId}`)
+    return offsets
+  }
+  const shown = await list()
+  await context.confirm(question, { preview: [offsetsCount(shown.length).message] })
+  await confirmAdded(context, shown, await list())
 }
 
 async function warnOfMoverGroup(context: Context, groupId: string): Promise<void> {

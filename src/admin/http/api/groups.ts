@@ -6,13 +6,15 @@ import { likelyEpochUnit, readPosition } from '../../arguments/positions.ts'
 import { ranges } from '../../../client/arguments/values.ts'
 import { deleteGroup } from '../../groups/delete-group.ts'
 import { deleteOffsets } from '../../groups/delete-offsets.ts'
-import { describeGroup } from '../../groups/describe-group.ts'
-import { committedOffsets, describeGroupWithLag } from '../../groups/group-lag.ts'
+import { deletedOffsets, offsetsCount } from '../../groups/deleted-offsets.ts'
+import { describeGroupWithLag } from '../../groups/group-lag.ts'
 import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
 import { applyReset, planReset, planSkip, type ResetPlan, withinPreview } from '../../groups/reset-offsets.ts'
+import { countBound } from '../../loss/bound.ts'
 import { stringBytesMax } from '../../../protocol/writer.ts'
 import { commandLine, withOperand } from './command.ts'
 import { accepted } from './input.ts'
+import { previewedBound, refusingQuery } from './record-loss.ts'
 import { booleanParam, change, described, integerField, pageParams, route, type Shape } from './route.ts'
 import { ownerQueue, topicName } from './topics.ts'
 
@@ -152,7 +154,7 @@ const resetResult = v.object({
 const offsetReset = v.object({ command: v.string(), ...resetResult.entries })
 export type OffsetReset = Shape<typeof offsetReset>
 
-const groupDeletion = v.object({ command: v.string(), offsetCount: v.number(), topics: v.array(v.string()) })
+const groupDeletion = v.object({ command: v.string(), offsetCount: v.number(), topics: v.array(v.string()), bound: previewedBound })
 export type GroupDeletion = Shape<typeof groupDeletion>
 
 /** The value of the command's `--to`, `--shift-by` or `--skip`. */
@@ -242,14 +244,17 @@ export const groupRoutes = [
     path: '/groups/{groupId}/offsets/{topic}',
     summary: "Delete a group's offsets in a topic that no member reads.",
     params: v.object({ ...params.entries, topic: topicName }),
+    query: refusingQuery,
     impact: groupDeletion,
     response: v.object({ offsetCount: v.number() }),
-    preview: async (context, { params: { groupId, topic } }) => ({
-      command: commandLine(context, ['group', 'delete', ...withOperand(groupId, ['--topic', topic])]),
-      offsetCount: await deleteOffsets(context.admin, groupId, topic, { validateOnly: true }),
-      topics: [topic],
+    preview: async (context, { params: { groupId, topic } }) => {
+      const offsetCount = await deleteOffsets(context.admin, groupId, topic, { validateOnly: true })
+      const command = commandLine(context, ['group', 'delete', ...withOperand(groupId, ['--topic', topic])])
+      return { command, offsetCount, topics: [topic], bound: countBound(offsetsCount(offsetCount)) }
+    },
+    apply: async ({ admin }, { params: { groupId, topic }, query: { bound } }) => ({
+      offsetCount: await deleteOffsets(admin, groupId, topic, { bound }),
     }),
-    apply: async ({ admin }, { params: { groupId, topic } }) => ({ offsetCount: await deleteOffsets(admin, groupId, topic) }),
   }),
   change({
     id: 'deleteGroup',
@@ -257,19 +262,21 @@ export const groupRoutes = [
     path: '/groups/{groupId}',
     summary: 'Delete a group that has no members, with its committed offsets.',
     params,
+    query: refusingQuery,
     impact: groupDeletion,
     response: v.object({ groupId: v.string() }),
     preview: async (context, { params: { groupId } }) => {
       await deleteGroup(context.admin, groupId, { validateOnly: true })
-      const offsets = await committedOffsets(context.admin, await describeGroup(context.admin, groupId))
+      const offsets = await deletedOffsets(context.admin, groupId)
       return {
         command: commandLine(context, ['group', 'delete', ...withOperand(groupId)]),
         offsetCount: offsets.length,
         topics: [...new Set(offsets.map((it) => it.topic))].sort(),
+        bound: countBound(offsetsCount(offsets.length)),
       }
     },
-    apply: async ({ admin }, { params: { groupId } }) => {
-      await deleteGroup(admin, groupId)
+    apply: async ({ admin }, { params: { groupId }, query: { bound } }) => {
+      await deleteGroup(admin, groupId, { bound })
       return { groupId }
     },
   }),
