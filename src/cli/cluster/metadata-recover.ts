@@ -4,7 +4,7 @@ import { type MetadataRecovery, recoverMetadata } from '../../admin/metadata-rec
 import type { NodeId } from '../../base/units.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import type { TopicChange } from '../../protocol/messages/recover-metadata.ts'
-import { checkSubjects } from './confirm-loss.ts'
+import { checkSubjects, confirmAdded } from './confirm-loss.ts'
 import type { Context } from './context.ts'
 import { table } from './output.ts'
 
@@ -30,7 +30,11 @@ export async function recover(context: Context, { excludeBroker: excludedBrokers
   checkSubjects(context, lossSubjectsOf(plan), { dryRun })
   if (dryRun) return context.print({ ...plan, recovered: false }, () => planLines(plan))
   await context.confirm("Continue with the brokers' logs?", { preview: [...planLines(plan), ''] })
-  if (context.asks) checkSubjects(context, lossSubjectsOf(await recoverMetadata(context.client, { excludedBrokers, dryRun: true })))
+  if (context.asks) {
+    const latest = lossSubjectsOf(await recoverMetadata(context.client, { excludedBrokers, dryRun: true }))
+    checkSubjects(context, latest)
+    await confirmAdded(context, lossSubjectsOf(plan), latest)
+  }
   // The result is empty if the request was sent again after it had succeeded.
   const result = await recoverMetadata(context.client, { excludedBrokers }).then((it) => (it.conflictingBrokers.length > 0 ? it : plan))
   context.print({ ...result, recovered: true }, () => [

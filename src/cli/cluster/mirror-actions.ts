@@ -9,7 +9,7 @@ import { checkPromotion, type PromotionChoices, refusalOf } from '../../admin/mi
 import { endRedirect } from '../../admin/mirrors/redirects.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
-import { checkNamed, checkSubjects, confirmLoss, noteFinalLoss } from './confirm-loss.ts'
+import { checkNamed, checkSubjects, confirmAdded, confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import {
   divergenceLines,
@@ -151,7 +151,15 @@ export async function failover(context: Context, name: string, flags: MirrorFlag
     `Records that are not mirrored yet will be missing${fenceEffect}. Fail over ${counted(topics.length, 'topic')} of link ${name}?`,
     { preview: topicTable(topics) },
   )
-  if (context.asks) await checkLosses()
+  if (context.asks) {
+    await checkLosses()
+    const latest = selectLink(await describeMirrors(context.client), name, flags.topic).topics
+    await confirmAdded(
+      context,
+      topics.map((it) => it.name),
+      latest.map((it) => it.name),
+    )
+  }
   const report = await switchOver.failover(context.client, name, { ...waitOptions(context, flags), topics: flags.topic, fencesSource })
   context.print({ link: name, ...report }, () => failoverLines(context, name, report))
 }

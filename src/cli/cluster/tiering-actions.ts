@@ -1,4 +1,5 @@
 import { remoteHistoryLoss } from '../../admin/loss/other-losses.ts'
+import type { RecordLoss } from '../../admin/loss/record-loss.ts'
 import { discardRemoteHistories, takeOverRemoteStore } from '../../admin/remote-history.ts'
 import { confirmLoss } from './confirm-loss.ts'
 import { CommandError, type Context } from './context.ts'
@@ -29,15 +30,20 @@ export async function discard(context: Context, topic: string | undefined, { dry
   const histories = found.names
   const place = `${topic === undefined ? 'history ' : ''}${histories.join(', ')}`
   const subject = `the remote records of ${place}`
-  const count = remoteHistoryLoss(place, histories.length === 0 ? { ...found, records: 0 } : found)
+  let counts = 0
+  // The records that a copy of the cluster protects include every later upload.
+  const count = async (): Promise<RecordLoss> => {
+    const latest = counts++ === 0 ? found : await preview()
+    if (latest.names.join() !== histories.join())
+      throw new CommandError('The histories in the remote store have changed meanwhile. Nothing was changed. Repeat the command.')
+    return remoteHistoryLoss(place, histories.length === 0 ? { ...latest, records: 0 } : latest)
+  }
   const loss = await confirmLoss(context, count, {
     subject: topic,
     question: `Discard ${subject} for good?`,
     dryRun,
     onlyForLoss: histories.length === 0,
   })
-  if (!dryRun && context.asks && (await preview()).names.join() !== histories.join())
-    throw new CommandError('The histories in the remote store have changed meanwhile. Nothing was changed. Repeat the command.')
   if (histories.length > 0 && !dryRun) await discardRemoteHistories(context.client, { topic })
   context.print({ histories, dryRun, loss }, () => [
     histories.length === 0 ? 'The remote store keeps no such history.' : `${dryRun ? 'Would discard' : 'Discarded'} ${subject}.`,

@@ -145,15 +145,15 @@ async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): 
   const findings = { refusals: [...old.refusals, ...checked.refusals], warnings: [...old.warnings, ...checked.warnings, ...warnings] }
   printPlan(context, plan, findings, unreachable)
   refuse(context, findings.refusals)
-  await confirmLosses(run, plan, 'Nothing was changed.')
   const count = plan.steps.filter((it) => it.action !== 'none').length + plan.retired.length
   const change = count > 0 ? counted(count, 'host') : writes.length + deletions.length > 0 ? 'the metadata log' : grantee && 'the ACLs'
+  const isConfirmed = await confirmLosses(run, plan, change, 'Nothing was changed.')
   if (flags.dryRun === true) {
     // A dry run neither unpacks a release nor issues a certificate.
     const steps = plan.steps.filter((it) => it.action !== 'install' && it.release === null)
     await checkHosts(run, { ...plan, steps })
   } else if (change !== null || plan.steps.length > 0) {
-    if (change !== null) await context.confirm(`Change ${change}?`)
+    if (change !== null && !isConfirmed) await context.confirm(`Change ${change}?`)
     await execute(run, plan, old.stopped)
     const problem = grantee === null ? null : await cluster.grantAdmin(grantee)
     if (problem !== null) throw new CommandError(`Cannot create the ACLs of group ${grantee}: ${problem}. Run the command again.`)
@@ -171,7 +171,7 @@ async function finishDynamicSettings(run: Run, first: Survey, sessions: readonly
     throw new CommandError('The cluster does not respond, so the metadata log keeps its values. Run the command again.')
   const { writes, deletions } = plan.dynamic
   const isSettled = plan.reached.filter((it) => it.action === 'none').length === plan.goal.stored.description.nodes.length
-  if (first.live === null) await confirmLosses(run, plan, 'The metadata log keeps its values.')
+  if (first.live === null) await confirmLosses(run, plan, null, 'The metadata log keeps its values.')
   await writeDefaults(run, [...writes, ...(isSettled ? deletions.map((name) => ({ name, before: null, after: null })) : [])])
   if (!isSettled) for (const name of deletions) context.note(`${name} keeps its value in the metadata log until all hosts have the change.`)
 }

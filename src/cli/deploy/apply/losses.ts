@@ -18,8 +18,16 @@ interface ChangeSet {
   readonly layer: keyof BrokerLayers
 }
 
-/** A pipeline always passes `--yes`, so that flag accepts only the loss of a `--set` or `--unset` on the same command line. */
-export async function confirmLosses({ context, flags, cluster }: Run, plan: Survey, outcome: string): Promise<void> {
+/**
+ * A pipeline always passes `--yes`, so that flag accepts only the loss of a `--set` or `--unset` on the same command line.
+ * Returns whether a person has confirmed a loss, and with it the `change`. No question may follow, because the count would grow meanwhile.
+ */
+export async function confirmLosses(
+  { context, flags, cluster }: Run,
+  plan: Survey,
+  change: string | null,
+  outcome: string,
+): Promise<boolean> {
   const { dryRun = false, allowLoss } = flags
   const requested = requestedValues(flags)
   const files = plan.reached.map((it) => settingsOf(it.config))
@@ -38,9 +46,10 @@ export async function confirmLosses({ context, flags, cluster }: Run, plan: Surv
     losses.push({ subject: clusterSubject, loss, isAsked, set })
   }
   checkConsent(context, losses, { allowLoss, dryRun, outcome })
-  if (dryRun) return
-  for (const { subject, set } of losses)
-    await confirmLoss(context, () => count(set), { subject, question: 'Accept this loss of records?', dryRun, onlyForLoss: true })
+  if (dryRun) return false
+  const question = `Accept this loss of records${change === null ? '' : `, and change ${change}`}?`
+  for (const { subject, set } of losses) await confirmLoss(context, () => count(set), { subject, question, dryRun })
+  return context.asks && losses.length > 0
 }
 
 function changeSetsOf(plan: Survey): ChangeSet[] {

@@ -5,7 +5,7 @@ import { partitionList } from '../../../admin/health/evaluate.ts'
 import { nameOf } from '../../../admin/topics.ts'
 import { parseAddresses } from '../../../base/address.ts'
 import { messageOf } from '../../../base/log-text.ts'
-import { checkSubjects } from '../../cluster/confirm-loss.ts'
+import { checkSubjects, confirmAdded } from '../../cluster/confirm-loss.ts'
 import { CommandError, type Context, interruptedError } from '../../cluster/context.ts'
 import { counted, formatBytes } from '../../cluster/output.ts'
 import { type Connect, type Host, HostError } from '../hosts/host.ts'
@@ -70,7 +70,8 @@ async function run(context: Context, flags: UninstallFlags, readPlan: () => Retu
   context.print({ hosts, refusals }, () => hosts.flatMap(linesOf))
   refuse(refusals)
   if (targets.length === 0) return context.note('No node is installed.')
-  checkSubjects(context, topicsIn(targets.map((it) => it.data)), { dryRun: flags.dryRun })
+  const shownTopics = topicsIn(targets.map((it) => it.data))
+  checkSubjects(context, shownTopics, { dryRun: flags.dryRun })
   if (flags.dryRun === true) return context.note('This was a dry run. Nothing was changed.')
   context.clusterName = () => Promise.resolve(installedClusterName(targets))
   await context.confirm(`Delete ${counted(targets.length, 'node')} with all data? This cannot be undone.`)
@@ -78,7 +79,9 @@ async function run(context: Context, flags: UninstallFlags, readPlan: () => Retu
   if (context.asks) {
     const latest = await readPlan()
     refuse(latest.refusals)
-    checkSubjects(context, topicsIn(latest.targets.map((it) => it.data)))
+    const topics = topicsIn(latest.targets.map((it) => it.data))
+    checkSubjects(context, topics)
+    await confirmAdded(context, shownTopics, topics)
   }
   const failuresOf = async (step: (target: Target) => Promise<unknown>): Promise<string[]> =>
     (await Promise.allSettled(targets.map(step))).flatMap((it) => (it.status === 'rejected' ? messageOf(it.reason) : []))
