@@ -80,7 +80,7 @@ export const areas = {
   'src/admin/health/': [runbooks, 'test/admin/monitoring/'],
   'src/admin/http/access/': security,
   'src/admin/http/schema-registry/': schemaRegistry,
-  'src/admin/loss/': ['test/cli/record-loss'],
+  'src/admin/loss/': ['test/cli/record-loss', 'test/cli/confirmations'],
   'src/admin/migration/': ['test/config/migrate-check', 'test/system/mixed/'],
   'src/admin/mirrors/': mirroring,
   'src/admin/queues/': queues,

@@ -17,13 +17,18 @@ const usageStatus = 64
 
 /** @typedef {{ status: number | null, stdout: string, stderr: string, bytes: Buffer }} Result */
 
+function declareCommands(program, terminal) {
+  addDeployCommand(program, terminal)
+  addClusterCommands(program, terminal)
+}
+
 /**
- * Runs a command in this process. Aborting `signal` acts as Ctrl-C. `isTTY` makes all three streams terminals.
+ * Runs a command in this process. Aborting `signal` acts as Ctrl-C. `isTTY` makes all three streams terminals. `declare` adds the commands.
  * @param {string[]} args
- * @param {{ input?: string | Buffer | import('node:stream').Readable, isTTY?: boolean, signal?: AbortSignal, env?: object, onOutput?: (text: string) => void }} options
+ * @param {{ input?: string | Buffer | import('node:stream').Readable, isTTY?: boolean, signal?: AbortSignal, env?: object, onOutput?: (text: string) => void, declare?: typeof declareCommands }} options
  * @returns {Promise<Result>}
  */
-export async function runCli(args, { input = '', isTTY = false, signal, env = {}, onOutput } = {}) {
+export async function runCli(args, { input = '', isTTY = false, signal, env = {}, onOutput, declare = declareCommands } = {}) {
   const [out, err] = [[], []]
   const collector = (chunks) => {
     const write = (chunk, _encoding, done) => {
@@ -45,8 +50,7 @@ export async function runCli(args, { input = '', isTTY = false, signal, env = {}
   const program = new Command('odradek')
     .exitOverride()
     .configureOutput({ writeOut: (text) => terminal.stdout.write(text), writeErr: (text) => terminal.stderr.write(text) })
-  addDeployCommand(program, terminal)
-  addClusterCommands(program, terminal)
+  declare(program, terminal)
   try {
     await program.parseAsync(withSharedOptionsLast(args), { from: 'user' })
   } catch (error) {

@@ -35,8 +35,7 @@ export function runOn(terminal: Terminal): Run {
 }
 
 /** Adds the commands that work on a running cluster. The file of a noun only declares them, and imports its actions when one runs. */
-export function addClusterCommands(program: Command, terminal: Terminal): void {
-  const run = runOn(terminal)
+export function addClusterCommands(program: Command, terminal: Terminal, run = runOn(terminal)): void {
   addTopicCommands(program, run)
   addRecordCommands(program, run)
   addSchemaCommands(program, run)

@@ -10,18 +10,16 @@ import { awaitMirrors } from '../../admin/mirrors/await-mirrors.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { createLink } from '../../admin/mirrors/links.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
-import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { TopicWriter } from '../../client/records/topic-writer.ts'
 import { plaintext } from '../../config/plaintext.ts'
-import { apis } from '../../protocol/apis.ts'
-import { requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
 import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
 import { Context } from './context.ts'
 import { recover } from './metadata-recover.ts'
-import { failback, failover, resume } from './mirror-actions.ts'
+import { failback, failover } from './mirror-actions.ts'
 
 /** Returns the standard error, and the error or "Done." `meanwhile` runs while a question is open, which the user then accepts. */
 async function command(
@@ -122,27 +120,6 @@ test('a failback stops before it truncates a topic that diverged after the plan'
   assert.match(await run(['a', 'b']), /Done\.$/)
 })
 
-test('a resume stops before it truncates a topic whose source was created again after the plan', async () => {
-  const { east, west } = await mirroredSites()
-  const failure = { update: 'fail', problem: 'unsupported-format', detail: 'The records are intact.', configs: [], epochs: [], gaps: [] }
-  const { topics } = await west.run(describeMirrors(west.admin(), { topics: ['b'] }))
-  const failures = topics.map(({ name, sourceTopicId, version }) => ({ name, sourceTopicId, version, ...failure }))
-  const controller = west.controllerPeer(1)
-  await west.run(controller.request(apis.updateMirrorTopics, 0, { link: 'east', topics: failures }, { timeoutMs: requestMs }))
-  controller.close()
-  await west.clock.advance(1_000)
-  assert.equal(await statesOf(west), 'mirroring,failed')
-  const recreate = async (): Promise<void> => {
-    await deleteTopic(east.admin(), { name: 'b', id: east.image().topics.byName('b')?.id ?? '' })
-    await createTopic(east.admin(), { name: 'b', partitions: 1 })
-  }
-  const run = (names: string[], meanwhile?: () => Promise<void>) =>
-    command(west, names, (context, flags) => resume(context, 'east', { ...flags, truncate: true, discard: true }), meanwhile)
-  assert.match(await run(['a'], recreate), /--allow-loss=b .*No records were deleted/)
-  assert.deepEqual([await statesOf(west), countOf(west, 'b')], ['mirroring,failed', 1])
-  assert.match(await run(['b']), /Done\.$/)
-})
-
 test('a recovery of the metadata needs unknown:topics', async () => {
   const world = new ClusterWorld(2, 1, {}, { quorum: 'kraft', controllers: 1, hasSeparateRoles: true })
   await world.startAll()
@@ -161,40 +138,4 @@ test('a recovery of the metadata needs unknown:topics', async () => {
   assert.equal(world.image().topics.byName('late'), undefined)
   assert.match(await run(['unknown:topics']), /Done\.$/)
   assert.notEqual(world.image().topics.byName('late'), undefined)
-})
-
-test('a recovery of the metadata needs the name of a topic that it sets aside, also after its question', async () => {
-  const world = new ClusterWorld(3, 1, {}, { quorum: 'kraft', controllers: 1, hasSeparateRoles: true })
-  await world.startAll()
-  const { disk, config } = world.node(1)
-  const createOn = async (broker: number, name = 't'): Promise<void> => {
-    await world.run(createTopic(world.admin(), { name, assignment: [[broker]] }).then(() => write(world, name)))
-    await world.clock.advance(2_000)
-  }
-  await createOn(2)
-  const backup = imageOf(disk, config.metadataLogDir)
-  // Broker 2 misses the deletion, so both topics of the name have records.
-  world.kill(2)
-  await world.run(deleteTopic(world.admin(), { name: 't', id: world.image().topics.byName('t')?.id ?? '' }), 60_000)
-  await createOn(3, 'late')
-  const [logDir = ''] = world.node(3).config.logDirs
-  const withoutLog = imageOf(world.node(3).disk, logDir)
-  await createOn(3)
-  for (const id of [1, 3]) world.kill(id)
-  const withLog = imageOf(world.node(3).disk, logDir)
-  restoreImage(world.node(3).disk, logDir, withoutLog)
-  restoreImage(disk, config.metadataLogDir, backup)
-  for (const id of [1, 2, 3]) world.start(id)
-  await world.clock.advance(15_000)
-  const returnLog = async (): Promise<void> => {
-    world.kill(3)
-    restoreImage(world.node(3).disk, logDir, withLog)
-    world.start(3)
-    await world.admin().sleep(15_000)
-  }
-  const run = (names: string[], meanwhile?: () => Promise<void>) =>
-    command(world, names, (context) => recover(context, { excludeBroker: [], dryRun: false }), meanwhile)
-  assert.match(await run(['unknown:topics'], returnLog), /not name: t\. .*Nothing was changed\.$/)
-  assert.match(await run(['unknown:topics'], () => assert.fail('asks')), /not name: t\. .*Nothing was changed\.$/)
-  assert.match(await run(['unknown:topics', 't']), /Done\.$/)
 })

@@ -1,87 +1,13 @@
-// "odradek deploy uninstall" on hosts that are scratch directories without systemd. The host's steps run in this process.
+// "odradek deploy uninstall" on hosts that are scratch directories.
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { PassThrough } from 'node:stream'
 import { describe, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { runCommand } from '../../../dist/cli/cluster/run.js'
-import { HostError } from '../../../dist/cli/deploy/hosts/host.js'
-import { Installation } from '../../../dist/cli/deploy/hosts/remote/installation.js'
-import { init } from '../../../dist/cli/deploy/init.js'
-import { install } from '../../../dist/cli/deploy/install.js'
-import { uninstall } from '../../../dist/cli/deploy/uninstall/uninstall.js'
-
-const mainPath = fileURLToPath(import.meta.url)
-const segment = '00000000000000000000.log'
-
-/** Installs a cluster. A host named "typo" does not exist. */
-async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
-  const root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'uninstall-')))
-  t.after(() => fs.rmSync(root, { recursive: true }))
-  const path = (...names) => join(root, ...names)
-  const write = (name, text = '') => {
-    fs.mkdirSync(dirname(path(name)), { recursive: true })
-    fs.writeFileSync(path(name), text)
-  }
-  const files = (name) =>
-    fs
-      .readdirSync(path(name), { recursive: true, encoding: 'utf8' })
-      .filter((it) => !fs.lstatSync(path(name, it)).isDirectory())
-      .sort()
-  const installHost = (host, out = 'cluster') => install(path(out, host), { prefix: path(host), start: false }, mainPath, () => {})
-  const create = async (out, names) => {
-    const flags = { hosts: names, out: path(out), port: 9092, controllerPort: 9093, internalPort: 9094, httpPort: 9644 }
-    init({ stdout: new PassThrough(), stderr: new PassThrough() }, { ...flags, dataDir: '/data', set: [] }, mainPath)
-    for (const host of names.filter((it) => it !== 'typo')) await installHost(host, out)
-    return JSON.parse(fs.readFileSync(path(out, 'admin/cluster.json'), 'utf8'))
-  }
-  const { clusterId, nodes } = await create('cluster', hosts)
-  const use = () => {
-    for (const host of hosts) {
-      fs.rmSync(path(host, 'data/.odradek-formatted'), { force: true })
-      write(`${host}/data/orders-0/${segment}`, 'records')
-    }
-  }
-  const run = async (flags = {}, { members = null, offline = [], down = ['typo'], onQuestion, disable, state } = {}) => {
-    const connect = async (name) => {
-      if (down.includes(name)) throw new HostError(name, 'unreachable', 'No route.')
-      const steps = Object.assign(new Installation(path(name)), { service: () => ({ process: null, isEnabled: false }) })
-      return {
-        name,
-        inspect: async () => ({ ...steps.inspect(), hasSystemd: disable !== undefined, ...state }),
-        inventory: async (node) => steps.inventory(node),
-        erase: async (node) => steps.erase(node),
-        disable: async () => disable(name),
-        close: async () => {},
-      }
-    }
-    let output = ''
-    const stdin = Object.assign(new PassThrough(), { isTTY: onQuestion !== undefined })
-    const stream = new PassThrough().on('data', (text) => {
-      output += text
-      if (text.includes('[y/N]')) setImmediate(() => stdin.write(`${onQuestion()}\n`))
-    })
-    const terminal = { stdin, stdout: stream, stderr: stream, env: {}, onInterrupt: () => {} }
-    const all = { output: 'table', yes: onQuestion === undefined, cluster: path('cluster'), ...flags }
-    const access = { readMembers: async () => members, readOfflinePartitions: async () => offline }
-    const status = await runCommand(terminal, all, (context) => uninstall(context, all, connect, access))
-    return `${output}status ${status}`
-  }
-  const assertKept = async (pattern, ...options) => {
-    const before = files('.')
-    assert.match(await run(...options), pattern)
-    assert.deepEqual(files('.'), before)
-  }
-  const assertErased = (host) => assert.match(files(host).join(), /^etc\/odradek\/uninstalled-[\w-]+\.json$/)
-  return { clusterId, nodes, path, write, files, create, installHost, use, run, assertKept, assertErased }
-}
+import { installHosts, segment } from './scratch-hosts.mjs'
 
 describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   test('a set-up with a mistyped host is removed without its directory, and only a new cluster can follow', async (t) => {
-    const { run, path, create, installHost, assertKept, assertErased } = await setUp(t, ['h1', 'h2', 'typo'])
+    const { run, path, create, installHost, assertKept, assertErased } = await installHosts(t, ['h1', 'h2', 'typo'])
     await assertKept(/typo: No route.*--skip[^]*status 1/)
     const flags = { cluster: path('gone'), host: ['h1', 'h2'] }
     await assertKept(/pass --yes[^]*status 64/, { ...flags, yes: false })
@@ -94,7 +20,7 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   })
 
   test('a cluster that has started needs its id, and all its nodes must stop', async (t) => {
-    const { clusterId, run, use, assertKept, assertErased } = await setUp(t)
+    const { clusterId, run, use, assertKept, assertErased } = await installHosts(t)
     assert.match(await run({}, { onQuestion: () => (use(), 'y') }), /--cluster-id[^]*status 1/)
     await assertKept(/delete topic orders: 1 log, 7 B[^]*status 0/, { dryRun: true })
     await assertKept(/--cluster-id[^]*status 1/)
@@ -107,7 +33,7 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   })
 
   test('with --allow-loss, the logs of any other topic stop it, also if they appear after the plan', async (t) => {
-    const { clusterId, run, use, write, files, assertKept, assertErased } = await setUp(t)
+    const { clusterId, run, use, write, files, assertKept, assertErased } = await installHosts(t)
     use()
     const naming = (...allowLoss) => ({ clusterId, allowLoss })
     const create = (topic) => write(`h2/data/${topic}-0/${segment}`, 'records')
@@ -121,14 +47,14 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   })
 
   test('a node that seems new needs the cluster id if it has a log or an unmounted disk', async (t) => {
-    const { path, write, assertKept } = await setUp(t)
+    const { path, write, assertKept } = await installHosts(t)
     write(`h1/data/orders-0/${segment}`, 'records')
     fs.appendFileSync(path('h2/etc/odradek/server.properties'), `log.dirs=${path('h2/data')},${path('h2/unmounted')}`)
     for (const host of ['h1', 'h2']) await assertKept(/--cluster-id[^]*status 1/, { host: [host] })
   })
 
   test('one node goes only if the cluster shows that it is no member', async (t) => {
-    const { clusterId, nodes, path, run, use, files, assertKept, assertErased } = await setUp(t)
+    const { clusterId, nodes, path, run, use, files, assertKept, assertErased } = await installHosts(t)
     use()
     const flags = { clusterId, cluster: path('gone'), host: ['h3'] }
     const withThird = (member) => ({ members: [...nodes.slice(0, 2), member] })
@@ -149,7 +75,7 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   })
 
   test("the operator's files, other nodes' data and a directory in use stay", async (t) => {
-    const { clusterId, path, write, run, assertKept } = await setUp(t, ['h1'])
+    const { clusterId, path, write, run, assertKept } = await installHosts(t, ['h1'])
     const others = [
       'data/notes-1',
       'data/disk-2/meta.properties',
@@ -177,7 +103,7 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
   })
 
   test('a run that fails after each deletion finishes, and never leaves a part of the data usable', async (t) => {
-    const { clusterId, path, write, use, run, files, installHost, assertErased } = await setUp(t, ['h1'])
+    const { clusterId, path, write, use, run, files, installHost, assertErased } = await installHosts(t, ['h1'])
     use()
     write('h1/data/node.1001/meta.properties', `cluster.id=${clusterId}\nnode.id=1001`)
     for (const name of ['node.1001/a-0', 'a.b-0.12ab-delete', 'a.b-1-stray']) write(`h1/data/${name}/${segment}`)

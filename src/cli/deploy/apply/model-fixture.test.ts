@@ -16,7 +16,7 @@ import type { ClusterDefaults } from '../../../admin/broker-settings.ts'
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { mergeLayers, noLayer, topicText } from '../../../config/layers.ts'
 import { StartProblem } from '../../../node/exit-codes.ts'
-import { CommandError } from '../../cluster/context.ts'
+import { CommandError, type Context } from '../../cluster/context.ts'
 import { openContext } from '../../cluster/run.ts'
 import { configName } from '../host-folder.ts'
 import { init } from '../init.ts'
@@ -114,6 +114,8 @@ export class World {
   /** The cluster-wide values in the metadata log. */
   readonly defaults = new Map<string, string>()
   readonly changeableKeys = new Set(clusterWideSettings.map((it) => it.name))
+  /** In the topic `orders`. A shorter retention deletes them. */
+  records = 7
   returnsDefaults = true
   returnsPreview = true
   returnsReleases = true
@@ -180,10 +182,7 @@ export class World {
     const context = await openContext(terminal, { output: 'table', timeout: 1, yes }, new AbortController().signal)
     const all = { cluster: this.directory, timeout: 8_000, ...flags }
     try {
-      await applyWith(
-        { context, connect: (name) => Promise.resolve(this.host(name)), openCluster: (journal) => this.cluster(journal) },
-        all,
-      )
+      await this.applyIn(context, all)
       return 'ok'
     } catch (error) {
       if (error === killed) return 'killed'
@@ -195,6 +194,11 @@ export class World {
       this.output = String(stream.read(stream.readableLength))
       context.close()
     }
+  }
+
+  applyIn(context: Context, flags: ApplyFlags): Promise<void> {
+    context.clusterName = () => Promise.resolve(null)
+    return applyWith({ context, connect: (name) => Promise.resolve(this.host(name)), openCluster: (it) => this.cluster(it) }, flags)
   }
 
   isUp(it: Machine): boolean {
@@ -396,7 +400,7 @@ export class World {
       countLoss: (id, changes, layer) => {
         const brokers = id === null ? this.machines : [this.node(id)]
         const isShorter = brokers.some((it) => this.retentionHours(it, changes, layer) < this.retentionHours(it))
-        return Promise.resolve(lossOf('It deletes', isShorter ? [{ topic: 'orders', partition: 0, records: 7 }] : []))
+        return Promise.resolve(lossOf('It deletes', isShorter ? [{ topic: 'orders', partition: 0, records: this.records }] : []))
       },
     }
   }
