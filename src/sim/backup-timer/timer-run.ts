@@ -109,7 +109,7 @@ export class TimerRun {
     repeatedDeletions: () => this.deleteRepeatedly(),
     twoTimers: () => this.alternateTimers(),
     longPause: () => {
-      this.context.clock.wallShiftMs += this.context.prng.pick([3, 10, 40]) * dayMs
+      this.context.clock.skip(this.context.prng.pick([3, 10, 40]) * dayMs)
       this.setClocks()
       return this.healthyHours(1)
     },
@@ -420,7 +420,7 @@ export class TimerRun {
 
   private async hour(create: () => Promise<unknown>): Promise<void> {
     const { clock, prng } = this.context
-    clock.wallShiftMs += prng.chance(0.05) ? dayMs : hourMs
+    clock.skip(prng.chance(0.05) ? dayMs : hourMs)
     this.setClocks()
     await create()
     await this.timer.prune(this.world)
@@ -449,7 +449,7 @@ export class TimerRun {
   }
 
   private setClocks(): void {
-    for (const node of this.world.nodes.values()) node.clock.wallShiftMs = this.context.clock.wallShiftMs
+    for (const { clock } of this.world.nodes.values()) clock.skip(this.context.clock.skippedMs() - clock.skippedMs())
   }
 
   private start(id: NodeId): Promise<void> {
