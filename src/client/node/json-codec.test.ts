@@ -194,13 +194,20 @@ test('an integer that a number cannot hold is not read', () => {
   }
 })
 
-test('a number between 2^53 and 10^21 is written exactly, and read back', async () => {
+test('a number between 2^53 and 10^21 is written with an exponent, and read back', async () => {
   for (const codec of [json(), json(v.unknown()), json({ largeIntegers: 'bigint' })]) {
     for (const n of [2 ** 53, 2 ** 60, -6.02e20, 1e18, 1e21 - 2 ** 17, Number(id)])
       assert.deepEqual(read(codec, Buffer.from(await codec.encode({ n }, context)).toString()), { n })
     for (const text of ['1.2345678901234567e18', '1234567890123456789.0']) assert.equal(read(codec, text), Number(text))
   }
-  assert.deepEqual(json().encode(read(json(), '[1234567890123456768]'), context), Buffer.from('[1234567890123456768]'))
+  assert.deepEqual(json().encode([Number(id), 1e18], context), Buffer.from('[1.2345678901234568e+18,1000000000000000000]'))
+})
+
+test('an id that a number holds, but would print with other digits, is not read', () => {
+  // A Snowflake id with sequence number 0 is a multiple of 4096.
+  const snowflake = String(id & ~4095n)
+  assert.notEqual(String(Number(snowflake)), snowflake)
+  assert.throws(() => read(json(), `{"id":${snowflake}}`), /field id is an integer/)
 })
 
 test('largeIntegers keeps every digit in a bigint, or rounds on request', () => {

@@ -35,7 +35,7 @@ export function jsonFormat(mode: LargeIntegers): JsonFormat {
     const text = (mode === 'bigint' ? JSON.stringify(value, withBigints) : JSON.stringify(value)) as string | undefined
     if (text === undefined) throw new TypeError(`a ${typeof value} has no JSON form`)
     if (mode !== 'refuse' || !mayHaveLargeInteger.test(text)) return text
-    const exact = JSON.stringify(value, withExactDigits)
+    const exact = JSON.stringify(value, withExponents)
     // The replacer sees neither raw JSON nor the number in a Number object.
     parse(exact)
     return exact
@@ -48,8 +48,9 @@ function isLargeInteger(value: number, source: string): boolean {
   return !Number.isSafeInteger(value) && /^-?\d+$/.test(source)
 }
 
+/** `String` must give the integer back too, as it does for 10^18. Otherwise an id would change in the application's next URL or query. */
 function holdsExactly(value: number, source: string): boolean {
-  return Number.isFinite(value) && BigInt(value) === BigInt(source)
+  return String(value) === source && BigInt(value) === BigInt(source)
 }
 
 /** From 2^53 to 10^21, JSON.stringify pads a number's shortest digits with zeros, which usually gives another integer. */
@@ -57,8 +58,9 @@ function isPadded(value: unknown): value is number {
   return typeof value === 'number' && isLargeInteger(value, String(value))
 }
 
-function withExactDigits(_key: string, value: unknown): unknown {
-  return isPadded(value) ? sourceTextJson.rawJSON(String(BigInt(value))) : value
+/** The exponent shows a reader that the last digits are unknown. */
+function withExponents(_key: string, value: unknown): unknown {
+  return isPadded(value) && !holdsExactly(value, String(value)) ? sourceTextJson.rawJSON(value.toExponential()) : value
 }
 
 /** The exponent keeps a large number from being read back as a bigint. */

@@ -55,6 +55,6 @@ test('an integer that a number cannot hold is an error, or a bigint on request',
     codecOf(schema)
       .encode({ id: Number(id) })
       .payload.toString(),
-    '{"id":1234567890123456768}',
+    '{"id":1.2345678901234568e+18}',
   )
 })
