@@ -2,6 +2,8 @@
 // @always lost records
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { readHealthState } from '../../../admin/health/read-state.ts'
+import { endMaintenance, startMaintenance } from '../../../admin/maintenance.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { keepReplicationFactor, reassign } from '../../../admin/rebalance/reassignments.ts'
 import { restoreTopic } from '../../../admin/restore/restore-topic.ts'
@@ -227,6 +229,45 @@ test('a copy to a broker that dies is given up, and a cancelled one does not sta
   await world.run(reassign(world.admin(), [{ topic: 't', partition: 0, to: null }]))
   await world.clock.advance(60_000)
   assert.deepEqual(world.partition('t', 0)?.replicas, [1])
+})
+
+test('a host that joins while another is down replaces it, and adds no third replica', async () => {
+  const { world } = await firstHost(oneVoter, { 'odradek.replica.repair.delay.ms': '60000' })
+  world.start(2)
+  await world.clock.advance(30_000)
+  assert.deepEqual(factorsOf(world, defaults), [2, 2, 2, 2])
+  world.kill(2)
+  await world.until(() => world.partition('t', 0)?.isr.length === 1, limitMs)
+  world.start(3)
+  await world.clock.advance(90_000)
+  assert.deepEqual(world.partition('t', 0)?.replicas, [1, 3])
+  // With three replicas, the minimum ISR would be 2.
+  await world.stop(3)
+  await write(world, 't', 'a')
+})
+
+test('a topic grows onto no broker in maintenance, and continues when that ends', async () => {
+  const { world } = await firstHost(oneVoter)
+  const admin = world.admin()
+  await setGrowth(world, false)
+  await joinOthers(world)
+  await world.run(startMaintenance(admin, await world.run(readHealthState(admin)), 3))
+  await setGrowth(world, true)
+  const used = new Set<number>()
+  await world.until(() => {
+    for (const id of world.partition('t', 0)?.replicas ?? []) used.add(id)
+    return factorsOf(world, defaults).every((it) => it === 2)
+  }, limitMs)
+  await world.clock.advance(10_000)
+  assert.deepEqual(
+    [[...used], factorsOf(world, defaults)],
+    [
+      [1, 2],
+      [2, 2, 2, 2],
+    ],
+  )
+  await world.run(endMaintenance(admin, await world.run(readHealthState(admin)), 3))
+  await world.until(() => factorsOf(world, defaults).every((it) => it === 3), limitMs)
 })
 
 test('a deleted topic leaves no mark', async () => {

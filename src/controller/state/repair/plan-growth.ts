@@ -2,6 +2,8 @@
 //
 // Promise: no replica is removed, and a topic whose replicas a user has chosen is not changed. A partition gets one replica at a time. Its
 // minimum ISR rises only when that replica is in sync (`minIsrOf`, `copyingReplicas`), so writes continue.
+// A partition waits while one of its replicas is out of sync, because the new host may have come to replace that one. As a further replica,
+// it would raise the minimum ISR, and leave no host to which a repair or a drain could move the lost one.
 import { NO_NODE } from '../../../base/units.ts'
 import { safeReplicationFactor } from '../../../config/default-min-isr.ts'
 import { isActive } from '../../../metadata/brokers-image.ts'
@@ -31,7 +33,8 @@ export function planGrowth(round: Round, partitions: readonly PartitionImage[]):
   for (const partition of partitions.toSorted((a, b) => a.replicas.length - b.replicas.length)) {
     if (round.isWaveFull) return
     if (partition.leader < 0 || isReassigning(partition) || moves.isChanged(partition) || cancellations.isPostponed(partition)) continue
-    const { replicas } = partition
+    const { replicas, isr } = partition
+    if (isr.length < replicas.length) continue
     const bytes = round.sizeOf(partition)
     const [to] = round.targets
       .filter((id) => isHostFree(round.topology, replicas, id, NO_NODE) && round.canCopy(partition, id))
