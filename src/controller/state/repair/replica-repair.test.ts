@@ -4,6 +4,7 @@ import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hostFeatures } from '../../../metadata/hosts.ts'
 import { repairStateOf, repairStateText } from '../../../metadata/repair-state.ts'
+import { limitedByHosts } from '../../../protocol/default-replication-field.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { repairStatusField, storageReportField, storageRequestField } from '../../../protocol/repair-fields.ts'
 import { defaultWaveLimits } from '../balancer/wave.ts'
@@ -13,6 +14,7 @@ const delayMs = 20_000
 /** The delay, and the time for the reports. */
 const dueMs = delayMs + 5_000
 const diskBytes = 10_000
+const growthFeature = { name: 'odradek.replica.growth', minSupportedVersion: 0, maxSupportedVersion: 0 }
 const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item)
 
 interface Options {
@@ -20,6 +22,8 @@ interface Options {
   readonly hosts?: Readonly<Record<number, number>>
   readonly minIsr?: number
   readonly bytes?: number
+  /** The brokers that support growth. With any, nobody has chosen the topic's replicas. */
+  readonly growing?: readonly number[]
 }
 
 /** Brokers 1 to `count` and topic `t`, with repair on. A copy completes only through `catchUp`. */
@@ -37,11 +41,15 @@ class Cluster {
   constructor(count: number, assignments: readonly string[], options: Options = {}) {
     this.options = options
     for (let id = 1; id <= count; id += 1) this.start(id)
-    this.controller.createTopic(
-      't',
-      assignments.map((it) => Array.from(it, Number)),
-      { 'min.insync.replicas': String(options.minIsr ?? 2) },
-    )
+    const topic = {
+      name: 't',
+      numPartitions: -1,
+      replicationFactor: -1,
+      assignments: assignments.map((it, partitionIndex) => ({ partitionIndex, brokerIds: Array.from(it, Number) })),
+      configs: [{ name: 'min.insync.replicas', value: String(options.minIsr ?? 2) }],
+      ...(options.growing && limitedByHosts),
+    }
+    assert.equal(this.controller.call('createTopics', { topics: [topic], timeoutMs: 0 }).topics[0]?.errorCode, ErrorCode.NONE)
     this.set('repair.delay.ms', delayMs)
   }
 
@@ -80,8 +88,8 @@ class Cluster {
   start(id: number): this {
     const { controller, options } = this
     const rack = options.racks?.[id - 1]
-    if (!controller.epochs.has(id))
-      controller.register(id, { ...(rack !== undefined && { rack }), features: hostFeatures(options.hosts?.[id] ?? null) })
+    const features = [...hostFeatures(options.hosts?.[id] ?? null), ...(options.growing?.includes(id) ? [growthFeature] : [])]
+    if (!controller.epochs.has(id)) controller.register(id, { ...(rack !== undefined && { rack }), features })
     controller.heartbeat(id)
     this.running.add(id)
     return this
@@ -210,6 +218,18 @@ test('a target reports its storage, is not cordoned, and has space for all its c
   cluster.used.set(6, 4000)
   cluster.kill(3).runToEnd()
   assert.deepEqual([cluster.counts(), cluster.blocked], [[4, 4, 0, 0, 2], 'no-space'])
+})
+
+test('a topic grows onto no cordoned broker, and only as far as the new disk has space', () => {
+  const cluster = new Cluster(3, times(4, '1'), { bytes: 2000, growing: [1, 2, 3] })
+  cluster.cordoned.add(2)
+  cluster.used.set(3, 4000)
+  assert.deepEqual([cluster.runToEnd(), cluster.counts()], [2, [4, 0, 2]])
+})
+
+test('no topic grows while a broker of Kafka or an earlier release is registered, even if it is down', () => {
+  assert.equal(new Cluster(3, ['1'], { growing: [1, 2] }).kill(3).runToEnd(), 0)
+  assert.equal(new Cluster(3, ['1'], { growing: [1, 2, 3] }).kill(3).runToEnd(), 1)
 })
 
 test('a broker in maintenance neither loses nor gets replicas', () => {
