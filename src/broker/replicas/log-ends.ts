@@ -1,6 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
 import { NO_EPOCH, NO_NODE, type Offset, partitionName } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
 import type { LogEnd, RequestedLogs } from '../../protocol/log-end-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from './hosted-partition.ts'
@@ -37,10 +38,6 @@ export function logEnds(
     const { logStartOffset, validEndOffset: endOffset, latestEpoch: highestEpoch } = replica.log
     // Until its checkpoint, a crash would undo the deletion.
     const startOffset = deleteBelow > 0 ? replica.confirmLogStart() : logStartOffset
-    // A log that retention has emptied keeps the epoch of its start offset.
-    const lastEpoch = endOffset === 0 ? NO_EPOCH : replica.log.epochForOffset(Math.max(logStartOffset, endOffset - 1))
-    const previousEndOffset = replica.log.endOffsetForEpoch(lastEpoch - 1).endOffset
-    const previousEpoch = replica.log.epochForOffset(previousEndOffset - 1)
     const isDamaged = isCorrupt || refetched.has(replica.name)
     const minIsr = settings.minIsrOf(replica.topic, state)
     return {
@@ -49,14 +46,21 @@ export function logEnds(
       partitionEpoch: state.partitionEpoch,
       startOffset,
       endOffset,
-      lastEpoch,
-      previousEpoch,
-      previousEndOffset,
+      ...lastEpochsOf(replica.log),
       highestEpoch,
       isDamaged,
       minIsr,
     }
   })
+}
+
+/** The last two leader epochs that have records. */
+export function lastEpochsOf(log: PartitionLog): Pick<LogEnd, 'lastEpoch' | 'previousEpoch' | 'previousEndOffset'> {
+  const { logStartOffset, validEndOffset } = log
+  // A log that retention has emptied keeps the epoch of its start offset.
+  const lastEpoch = validEndOffset === 0 ? NO_EPOCH : log.epochForOffset(Math.max(logStartOffset, validEndOffset - 1))
+  const previousEndOffset = log.endOffsetForEpoch(lastEpoch - 1).endOffset
+  return { lastEpoch, previousEpoch: log.epochForOffset(previousEndOffset - 1), previousEndOffset }
 }
 
 /** If the log wins, its followers could not fetch past the corrupt batches. After a failure, it is compared as it is. */
