@@ -4,7 +4,9 @@
 // @seconds 50
 // The unmodified kafkajs behind a gateway (decision 0114).
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import net from 'node:net'
+import { pipeline } from 'node:stream'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import tls from 'node:tls'
@@ -154,6 +156,28 @@ void test('idempotent and transactional producers, and a consumer of a pattern, 
   errors.length = 0
   await Promise.all(['a', 'b', 'c', 'd'].map(start))
   assert.deepEqual(errors, [])
+})
+
+void test('clients that first ask for all topics also start behind a TCP proxy, with a login', async (t) => {
+  const { cluster, kafka, connected, connectProducer, reassign, copiesOf } = await setUp(t, { secure: true })
+  const target = new URL(`tcp://${cluster.broker(3).address}`)
+  const proxy = net.createServer((socket) => pipeline(socket, net.connect(Number(target.port), target.hostname), socket, () => {}))
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => proxy.close())
+  const own = { brokers: [`127.0.0.1:${proxy.address().port}`] }
+  for (const config of [{ idempotent: true }, { transactionalId: 'x' }]) await (await connectProducer(config, own))(toBoth('proxy'))
+  const producer = await connected(kafka({ ...own, clientId: 'plain' }).producer())
+  const written = new Set()
+  producer.on(producer.events.REQUEST, ({ payload }) => payload.apiName === 'Produce' && written.add(payload.broker))
+  await producer.sendBatch({ topicMessages: [] })
+  await producer.send({ topic, messages: toBoth('before') })
+  await reassign([1, 3])
+  await producer.send({ topic, messages: toBoth('after') })
+  assert.deepEqual([written.size, await copiesOf([...toBoth('proxy'), ...toBoth('after')])], [1, [2, 2, 1, 1]])
+  const [consumer, values] = [await connected(kafka(own).consumer({ groupId: 'g', maxWaitTimeInMs: 100 })), []]
+  await consumer.subscribe({ topics: [/^ord/], fromBeginning: true })
+  await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
+  await until('it has read the records', () => toBoth('after').every((it) => values.includes(it.value)))
 })
 
 void test('records without keys survive a retry without a leader change', async (t) => {
