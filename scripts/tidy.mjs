@@ -300,6 +300,7 @@ const filesOf = (...patterns) =>
     .filter((name) => name !== '' && existsSync(join(root, name)))
 for (const name of filesOf('*.md')) {
   const file = join(root, name)
+  if (/^(<{7}|>{7}) /m.test(readFileSync(file, 'utf8'))) report(file, 0, 'has the markers of a merge conflict')
   for (const { href, line } of linksForContributors(root, name))
     report(file, line, `link to ${href}, which is for contributors: state the fact on a page for users`)
   for (const { href, line, target, exists } of linksOf(file)) {
