@@ -168,6 +168,8 @@ export async function failback(context: Context, name: string, flags: MirrorFlag
   const plan = await truncation.planFailback(context.client, name, changesOf(flags), waitOptions(context, flags))
   if (flags.topics === undefined)
     context.note(`New topics follow only if they match ${abbreviated(plan.link.topics)}. Pass --topics to add a pattern.`)
+  if (plan.topics.some(({ partitions }) => partitions.some((it) => it.lastStableOffset < it.endOffset)))
+    context.note('The failback aborts the transactions that are open in these topics.')
   await applyPlan(context, plan, flags, truncation.failback)
 }
 

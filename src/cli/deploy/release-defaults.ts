@@ -2,7 +2,8 @@
 //
 // The promise: an upgrade from 0.8.0 changes no choice of durability and invents none, and a cluster that relies on the later defaults does
 // not go to 0.8.0 without them. 0.8.0 stores `replication` as a missing setting, like a cluster that is older than the choice, so the
-// operator has to say which it is. Beyond the promise: a cluster that this command does not upgrade becomes durable, and a rollback restores the earlier settings.
+// operator has to say which it is. Beyond the promise: a cluster that this command does not upgrade becomes durable, and a rollback
+// restores the earlier settings.
 import { safeMinIsr, safeReplicationFactor } from '../../config/default-min-isr.ts'
 import { hasKafkaDefaults } from '../../admin/kafka-defaults.ts'
 import { FLUSH_INTERVAL } from '../../config/durability-choice.ts'
