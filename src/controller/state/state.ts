@@ -1,5 +1,5 @@
 import type { Entropy } from '../../base/ports.ts'
-import type { NodeId, Offset, Uuid } from '../../base/units.ts'
+import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { ConfigKey } from '../../config/config-key.ts'
 import { type ConfigValue, valueIfValid } from '../../config/values.ts'
 import { uncleanRecoveryKey } from '../../config/tables/unclean-recovery.ts'
@@ -52,7 +52,7 @@ export interface ControllerState {
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** `NodeJoins` implements it. */
-  readonly joins: { readonly isRecent: boolean }
+  readonly joins: { hasJoinWithin(waitMs: Millis): boolean }
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */

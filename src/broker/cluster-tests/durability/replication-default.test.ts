@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTopic } from '../../../admin/topic-changes.ts'
-import { joinWaitMs } from '../../../controller/state/cluster/node-joins.ts'
+import { joinWaitMs, soleHostWaitMs } from '../../../controller/state/cluster/node-joins.ts'
 import { describeConfigs } from '../../../network/client/configs.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -111,11 +111,21 @@ test('a voter that has never started is awaited without a limit, and the refusal
 test('a broker that is no voter is awaited after the controllers and the first broker have joined', async () => {
   const world = new ClusterWorld(4, 1, small, { quorum: 'kraft', controllers: 1, hasSeparateRoles: true })
   for (const id of [1, 2]) world.start(id)
+  await world.clock.advance(2_000)
+  assert.deepEqual(await autoCreate(world, 2), all(0))
+  world.start(3)
   await world.clock.advance(10_000)
   assert.deepEqual(await autoCreate(world, 2), all(0))
-  for (const id of [3, 4]) world.start(id)
+  world.start(4)
   await world.untilAllServe()
   assert.deepEqual(await autoCreate(world, 2), all(3))
+})
+
+test('a sole broker creates its topics before a default client gives up', async () => {
+  const world = new ClusterWorld(1, 1, small, { quorum: 'zookeeper' })
+  await world.startAll()
+  await world.clock.advance(soleHostWaitMs)
+  assert.deepEqual(await autoCreate(world), all(1))
 })
 
 test('a broker that expects to be alone does not wait for others', async () => {

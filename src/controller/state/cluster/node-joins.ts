@@ -4,8 +4,10 @@ import type { RecordBatch } from '../state.ts'
 
 /** The time in which the next node of a starting cluster is expected to register. */
 export const joinWaitMs: Millis = 30_000
+/** The same while there is one host, which may well stay alone. A default kafkajs client gives up after about 9 s. */
+export const soleHostWaitMs: Millis = 5_000
 
-/** Tracks whether a node has lately registered for the first time. A restart of a known node does not count. */
+/** Tracks when a node has last registered for the first time. A restart of a known node does not count. */
 export class NodeJoins {
   private readonly image: ClusterImage
   private lastJoinAt: Millis = -Infinity
@@ -15,8 +17,8 @@ export class NodeJoins {
     this.image = image
   }
 
-  get isRecent(): boolean {
-    return this.now - this.lastJoinAt < joinWaitMs
+  hasJoinWithin(waitMs: Millis): boolean {
+    return this.now - this.lastJoinAt < waitMs
   }
 
   advanceTo(now: Millis): void {

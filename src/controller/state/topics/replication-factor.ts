@@ -8,7 +8,7 @@ import { defaultMinIsr, MIN_ISR, safeMinIsr, safeReplicationFactor } from '../..
 import { hasControllerRegistration } from '../../../metadata/metadata-version.ts'
 import { expectedHostsOf, hostCount, replicationFactorFor } from '../../../metadata/replication-defaults.ts'
 import { defaultReplicationField } from '../../../protocol/default-replication-field.ts'
-import { joinWaitMs } from '../cluster/node-joins.ts'
+import { joinWaitMs, soleHostWaitMs } from '../cluster/node-joins.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerState } from '../state.ts'
@@ -49,7 +49,7 @@ function factorOfHosts(state: ControllerState): number | Outcome {
     case 'nodes-joining':
       return refused(
         'BROKER_NOT_AVAILABLE',
-        `${soFar}, and waits ${joinWaitMs / 1000} s after each new node for further ones. Try again, or name a replication factor.`,
+        `${soFar}, and has just got a new node, so it waits for further ones. Try again, or name a replication factor.`,
       )
     default:
       return unreachable(situation)
@@ -64,11 +64,11 @@ function classify({ image, settings, joins }: ControllerState, hosts: number): S
   const votingBrokers = brokers.filter((it) => settings.staticVoters.includes(it.id))
   const controllers = new Set([settings.nodeId, ...[...image.controllers.all(), ...votingBrokers].map((it) => it.id)])
   const joinedVoters = hasControllerRegistration(image.metadataVersion) ? controllers.size : Infinity
-  if (joinedVoters < settings.voterCount) return joins.isRecent ? 'nodes-joining' : 'voter-missing'
+  if (joinedVoters < settings.voterCount) return joins.hasJoinWithin(joinWaitMs) ? 'nodes-joining' : 'voter-missing'
   const areAllVotersBrokers =
     controllers.size >= settings.voterCount && [...controllers].every((id) => image.brokers.byId(id) !== undefined)
   // With ZooKeeper there are no voters, so nothing shows the number of nodes.
   if (areAllVotersBrokers && settings.voterCount > 0) return 'complete'
   const isPlannedSmall = settings.voterCount <= 1 && brokers.every((it) => (expectedHostsOf(it.features) ?? Infinity) <= hosts)
-  return joins.isRecent && !isPlannedSmall ? 'nodes-joining' : 'complete'
+  return joins.hasJoinWithin(hosts === 1 ? soleHostWaitMs : joinWaitMs) && !isPlannedSmall ? 'nodes-joining' : 'complete'
 }

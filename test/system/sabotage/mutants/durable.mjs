@@ -153,7 +153,7 @@ export const durableMutants = [
     name: 'a topic gets fewer replicas while brokers join',
     history: 'With ZooKeeper, nothing announces the next broker',
     rule: 'D-8',
-    edits: [{ file: replicationFactor, find: 'joins.isRecent && !isPlannedSmall', replace: 'false' }],
+    edits: [{ file: replicationFactor, find: '!isPlannedSmall ?', replace: 'false ?' }],
     detectors: replicationDefault,
   },
   {
