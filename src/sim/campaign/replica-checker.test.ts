@@ -46,6 +46,10 @@ test('a failed fsync and a power loss may cause an unclean election against the 
   assert.equal(policy.mayLeaveOneCompleteLog, false, 'a power loss alone leaves two complete logs')
   await produceRaw(world, second, partition, batchOf('only on the second leader'), { timeoutMs: 1 })
   await world.clock.advance(50)
+  // After a further epoch, the leader's report cannot prove that its log continues the complete one.
+  nodes.kill(second)
+  nodes.start(second)
+  await world.clock.advance(3_000)
   assert.ok(policy.mayLoseData(second))
   const { disk } = world.node(second)
   disk.fault = (action) => (action === 'sync' ? 'EIO' : null)

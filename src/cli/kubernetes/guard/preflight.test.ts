@@ -75,7 +75,7 @@ test('a pod that was away during a change of retention returns with its old vari
   await produceRaw(world, 1, { topic: 'orders', partition: 0 }, batch)
   world.start(2)
   await world.clock.advance(5_000)
-  for (const id of [1, 2]) world.node(id).clock.wallShiftMs += 10 * 86_400_000
+  for (const id of [1, 2]) world.node(id).clock.skip(10 * 86_400_000)
   await world.clock.advance(35_000)
   assert.deepEqual(
     [1, 2].map((id) => world.recordsOf(id, 'orders', 0).length),
