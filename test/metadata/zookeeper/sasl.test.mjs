@@ -40,9 +40,11 @@ describe('a ZooKeeper server with SASL', { skip: withoutZooKeeper(), timeout: 30
   }
 
   /** Tries to change every znode below the path, and to read those that hold SCRAM keys. Returns the number of the latter. */
-  async function expectProtected(stranger, /** @type {string} */ path, owner = connect({ sasl: kafka })) {
+  async function expectProtected(stranger, /** @type {string} */ path, owner) {
     await assert.rejects(stranger.set(path, empty, -1), { code: 'noAuth' }, path)
     await assert.rejects(stranger.create(`${path}/new`, empty, 'persistent'), { code: 'noAuth' }, path)
+    // The server's sessions share one login handler, so it can refuse two users who log in at the same time.
+    owner ??= connect({ sasl: kafka })
     let secrets = (await owner.get(path)).data.includes('stored_key') ? 1 : 0
     if (secrets > 0) await assert.rejects(stranger.get(path), { code: 'noAuth' }, path)
     for (const name of await owner.children(path)) {

@@ -21,8 +21,11 @@ test("the guide's init line and chart values are accepted, and agree with its cl
   const objects = render(parse(samplesOf(guide, 'Configure Kubernetes', 'yaml')))
   const specOf = (kind) => objects.find((it) => it.kind === kind).spec
   const { env } = specOf('StatefulSet').template.spec.containers[0]
-  for (const [key, value] of [...settings].filter(([name]) => /oauthbearer|\.console\./.test(name)))
-    assert.equal(env.find((it) => it.name === `KAFKA_${key.replaceAll('.', '_').toUpperCase()}`)?.value, value, key)
+  for (const [key, value] of [...settings].filter(([name]) => /oauthbearer|\.console\./.test(name))) {
+    const inChart = env.find((it) => it.name === `KAFKA_${key.replaceAll('.', '_').toUpperCase()}`)?.value
+    // The chart adds the names of its Services and pods.
+    assert.equal(key === 'odradek.console.allowed.hosts' ? inChart.replace(/,odradek,.*/, '') : inChart, value, key)
+  }
 
   const { clientId, redirectUris, protocolMappers } = JSON.parse(clientJson)
   const audience = protocolMappers[0].config['included.custom.audience']
