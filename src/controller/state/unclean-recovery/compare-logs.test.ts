@@ -291,6 +291,7 @@ const cases: readonly (readonly [string, Logs, string, Partial<ComparisonFacts>?
   ['a longer log with an unissued epoch may show restored metadata', { 1: {}, 2: {}, 3: at(8, 12) }, '3 outdated-metadata 0'],
   ['the latest issued epoch can be outvoted', { 1: {}, 2: {}, 3: at(7, 12) }, '1 log-passed-over 0'],
   ['a log with the latest issued epoch is intact', { 1: at(7, 9), 2: at(7, 9), 3: {} }, '1 all-compared 0'],
+  ['a log that knows an unissued epoch is not intact', { 1: { highestEpoch: 8 } }, '1 no-complete-log 0', listed([1])],
   ['a log that was out of sync has no vote', { 1: at(6, 3), 2: {}, 3: {} }, '1 disputed-epoch 0'],
   ['one complete log with its epoch proves a longer log', { 1: at(4, 5), 2: {}, 3: at(5, 12) }, '3 all-compared 0'],
   ['an epoch that two logs have beats a longer log', { 1: at(6, 3), 2: at(6, 2), 3: {} }, '1 all-compared 0', listed([1, 2, 3])],
@@ -365,6 +366,7 @@ test('the assertions refuse a wrong winner, verdict or start offset', () => {
     { 1: {}, 3: at(5, 8) },
     { 1: at(0, 9), 3: at(6, 12) },
     { 1: {}, 3: { ...at(6, 12), ...after(5, 8) } },
+    { 1: {}, 3: { ...at(6, 12), ...after(4, 9) } },
   ])
     assert.throws(elect(logs), /continues a complete log/)
 })
