@@ -35,6 +35,10 @@ export type MirrorOperation =
   | 'release-source'
 export type MirrorUpdate = 'sync' | 'raise-epochs' | 'gaps' | 'fail' | 'promoted' | 'cancelled' | 'truncated'
 
+/** The problems with which a partition's leader fails its topic. */
+export const partitionFailures = ['source-truncated', 'gap-in-transaction', 'missed-tombstones', 'unsupported-format'] as const
+export type PartitionFailure = (typeof partitionFailures)[number]
+
 export type MirrorProblem =
   | 'source-unreachable'
   | 'invalid-credentials'
@@ -46,10 +50,7 @@ export type MirrorProblem =
   | 'topic-exists'
   | 'source-topic-deleted'
   | 'source-topic-recreated'
-  | 'source-truncated'
-  | 'gap-in-transaction'
-  | 'missed-tombstones'
-  | 'unsupported-format'
+  | PartitionFailure
   | 'topic-skipped'
   | 'group-skipped'
   | 'group-not-selected'
@@ -62,9 +63,6 @@ export type MirrorProblem =
   | 'source-error'
   | 'local-error'
   | 'waiting'
-
-/** The problems with which a partition's leader fails its topic. */
-export const partitionFailures = ['source-truncated', 'gap-in-transaction', 'missed-tombstones', 'unsupported-format'] as const
 
 export type MirrorLink = StructOf<typeof linkFields> & { readonly state: LinkState }
 export type TopicMirror = StructOf<typeof topicMirrorFields> & { readonly state: MirrorState }

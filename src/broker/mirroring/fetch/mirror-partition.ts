@@ -2,7 +2,7 @@ import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
 import { hasMissingOffsets, mayMissRemovals, neverCompacted } from '../../../log/compaction/compaction-state.ts'
 import { CorruptLogError, type FollowerAppended, type Refused } from '../../../log/outcomes.ts'
-import { isFetching, type partitionFailures, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { isFetching, type PartitionFailure, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { CompactionState } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorReplicaStatus } from '../../../protocol/messages/mirrors.ts'
@@ -271,7 +271,7 @@ export class MirrorPartition {
     )
   }
 
-  private fail(problem: (typeof partitionFailures)[number], reason: string): void {
+  private fail(problem: PartitionFailure, reason: string): void {
     this.failed = { problem, detail: `${this.hosted.name}: ${reason}.`, version: mirrorStateOf(this.hosted)?.version }
   }
 
