@@ -128,7 +128,9 @@ async function readEverything(port, partitions) {
   for (let partition = 0; partition < partitions; partition += 1) {
     for (const fetchOffset of [0, 1]) {
       const topics = [{ topic: 'many', partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 }] }]
-      const { responses } = await wire.call('fetch', 12, { maxWaitMs: 0, minBytes: 1, maxBytes: 1 << 20, topics })
+      // After a kill, the high watermark passes the recovered records only when they are flushed again. A fetch waits for that.
+      const { responses } = await wire.call('fetch', 12, { maxWaitMs: 20_000, minBytes: 1, maxBytes: 1 << 20, topics })
+      assert.equal(responses[0].partitions[0].errorCode, 0, `many-${partition} at ${fetchOffset}`)
       const values = recordsOf(responses[0].partitions[0].records).map(({ value }) => String(value))
       assert.deepEqual(values, [String(fetchOffset * partitions + partition)], `many-${partition} at ${fetchOffset}`)
     }
