@@ -75,6 +75,7 @@ export function buildServerConfig(
     metadataLogSegmentBytes: values.number('metadata.log.segment.bytes'),
     metadataLogMaxRecordBytesBetweenSnapshots: values.number('metadata.log.max.record.bytes.between.snapshots'),
     metadataLogMaxSnapshotIntervalMs: values.number('metadata.log.max.snapshot.interval.ms'),
+    expectedBrokers: values.numberIfSet('odradek.expected.brokers'),
     defaultReplicationFactor: values.numberIfSet('default.replication.factor'),
     numPartitions: values.number('num.partitions'),
     isolationDetectionEnable: values.boolean('odradek.isolation.detection.enable'),

@@ -109,6 +109,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
 
   /** Null if it is not set, like the replication factors of the internal topics. The controller then counts the hosts. */
   readonly defaultReplicationFactor: number | null
+  /** `odradek.expected.brokers`; null if it is not set. */
+  readonly expectedBrokers: number | null
   readonly numPartitions: number
   readonly autoCreateTopicsEnable: boolean
   readonly isolationDetectionEnable: boolean

@@ -136,6 +136,7 @@ export class ControllerNode {
       adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
       stallExclusionMaxMs: config.brokerStallExclusionMaxMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
+      expectedBrokers: config.expectedBrokers,
       voterCount: listedControllerCount(config),
       staticVoters: config.controllerQuorumVoters.map((it) => it.id),
       defaultPartitions: config.numPartitions,

@@ -80,6 +80,10 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Estimated memory of transactional ids at which a broker refuses new ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
   }),
+  int('odradek.expected.brokers', null, 'low', {
+    valid: atLeast(1),
+    does: 'Number of brokers that the controller [waits for](limits.md#a-topic-that-cannot-be-created) before it gives a topic fewer than three replicas. By default, it counts the voters.',
+  }),
   int('odradek.fetch.idle.max.wait.ms', -1, 'low', {
     valid: atLeast(-1),
     does: "Caps the time for which a consumer's fetch waits for a first record, unless `fetch.min.bytes` is above 1. -1 leaves it to the consumer, as Kafka does.",

@@ -20,6 +20,8 @@ export interface ControllerSettings {
   readonly adaptiveTimeoutMaxMs: Millis
   /** `default.replication.factor`; null if it is not set. */
   readonly defaultReplicationFactor: number | null
+  /** `odradek.expected.brokers`; null if it is not set. */
+  readonly expectedBrokers: number | null
   /** The controllers that `controller.quorum.voters` or `controller.quorum.bootstrap.servers` lists; 0 with ZooKeeper. */
   readonly voterCount: number
   /** The ids in `controller.quorum.voters`. */
@@ -52,6 +54,7 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
   stallExclusionMaxMs: stallExclusionMaxMsDefault,
   adaptiveTimeoutMaxMs: adaptiveTimeoutMaxMsDefault,
   defaultReplicationFactor: null,
+  expectedBrokers: null,
   voterCount: 1,
   staticVoters: [],
   defaultPartitions: 1,

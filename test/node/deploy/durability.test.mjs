@@ -92,3 +92,28 @@ void test('the chart names no replication factor, so that topics grow with its p
   assert.deepEqual(factorsOf({ controllers: 1, replicas: 2 }), [])
   assert.deepEqual(factorsOf({ controllers: 1, replicas: 4 }), [])
 })
+
+const expectedBrokersOf = (statefulSet) => variableOf(statefulSet, 'KAFKA_ODRADEK_EXPECTED_BROKERS')
+
+void test('the chart announces the pods of a single voter', { skip: without('helm') }, () => {
+  const expected = (values) => expectedBrokersOf(render(values).find((it) => it.kind === 'StatefulSet'))
+  assert.deepEqual(
+    [1, 2, 3, 4].map((replicas) => expected({ controllers: 1, replicas })),
+    [undefined, '2', '3', '3'],
+  )
+  assert.equal(expected({ replicas: 4 }), undefined)
+})
+
+if (runsAllVariants)
+  void test('more pods do not restart a single voter', { skip: without('kubernetes', 'helm') || needsHosts() }, async (t) => {
+    const { kubectl, helm } = await startControlPlane(t)
+    const templates = []
+    for (const replicas of [2, 3]) {
+      const values = { ...withoutLogin, controllers: 1, replicas }
+      await helm(['upgrade', '--install', 'odradek', chartDirectory, '-n', 'default', '--values=-'], values)
+      const statefulSet = JSON.parse(await kubectl(['get', 'sts/odradek', '-n', 'default', '-o', 'json']))
+      assert.equal(expectedBrokersOf(statefulSet), '2')
+      templates.push(statefulSet.spec.template)
+    }
+    assert.deepEqual(templates[1], templates[0])
+  })

@@ -232,6 +232,7 @@ broker:
   odradek.controller.reachability.check.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.coordinator.standby.min.bytes: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.deleted.topic.retention.ms: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
+  odradek.expected.brokers: {"pattern":"[+-]?\\d+","min":1,"max":2147483647,"expected":"an integer of at least 1 and at most 2147483647"}
   odradek.fetch.idle.max.wait.ms: {"pattern":"[+-]?\\d+","min":-1,"max":2147483647,"expected":"an integer of at least -1 and at most 2147483647"}
   odradek.fetch.session.max.partitions: {"pattern":"[+-]?\\d+","min":-1,"isLong":true,"expected":"an integer of at least -1"}
   odradek.fetch.verification.window.ms: {"pattern":"[+-]?\\d+","min":0,"max":600000,"isLong":true,"expected":"an integer of at least 0 and at most 600000"}

@@ -80,13 +80,34 @@ if [[ $(odradek --version) == 0.8.* ]]; then
   {{- $variable := include "odradek.variable" $key }}
   export {{ $variable }}=${ {{- $variable }}:-{{ $value }}}
 {{- end }}
+{{- if eq (int .Values.controllers) 1 }}
+  unset KAFKA_ODRADEK_EXPECTED_BROKERS
+{{- end }}
 fi
+{{- end -}}
+
+{{/*
+The brokers that a single voter waits for before it creates topics. A running release does not raise the number, because a new value
+would restart that voter. Its topics grow instead.
+*/}}
+{{- define "odradek.expectedBrokers" -}}
+{{- $count := include "odradek.replicas" . | int | min 3 -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "odradek.name" .) -}}
+{{- $running := 1 -}}
+{{- range (first .spec.template.spec.containers).env -}}
+{{- if eq .name "KAFKA_ODRADEK_EXPECTED_BROKERS" }}{{ $running = int .value }}{{ end -}}
+{{- end -}}
+{{- $count = min $count $running -}}
+{{- end -}}
+{{- $count -}}
 {{- end -}}
 
 {{/* The broker settings that `config` can override, as YAML. */}}
 {{- define "odradek.defaultSettings" -}}
 {{- if gt (int .Values.controllers) 1 }}
 odradek.replica.repair.delay.ms: 900000
+{{- else if gt (include "odradek.expectedBrokers" . | int) 1 }}
+odradek.expected.brokers: {{ include "odradek.expectedBrokers" . }}
 {{- end }}
 {{- with include "odradek.durability" . }}
 log.flush.interval.messages: {{ eq . "fsync" | ternary "1" "9223372036854775807" | quote }}

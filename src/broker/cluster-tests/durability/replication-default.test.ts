@@ -133,3 +133,47 @@ test('a broker that expects to be alone does not wait for others', async () => {
   await world.startAll()
   assert.deepEqual(await autoCreate(world), all(1))
 })
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`expected brokers are awaited without a limit, and the refusal says so (${quorum})`, async () => {
+    const world = new ClusterWorld(
+      3,
+      1,
+      { ...small, 'odradek.expected.brokers': '3' },
+      { quorum, ...(quorum === 'kraft' && { controllers: 1 }) },
+    )
+    for (const id of [1, 2]) {
+      world.start(id)
+      await world.clock.advance(10 * joinWaitMs)
+      assert.deepEqual(await autoCreate(world), all(0))
+    }
+    const topic = { name: 't', numPartitions: 1, replicationFactor: -1, assignments: [], configs: [] }
+    const [result] = (await ask(world, 1, apis.createTopics, { topics: [topic], timeoutMs: 5_000 })).topics
+    assert.match(result?.errorMessage ?? '', /not all of its 3 brokers have joined/)
+    world.start(3)
+    await world.untilAllServe()
+    assert.deepEqual(await autoCreate(world), all(3))
+  })
+
+  test(`the last expected broker ends the wait (${quorum})`, async () => {
+    const world = new ClusterWorld(
+      2,
+      1,
+      { ...small, 'odradek.expected.brokers': '2' },
+      { quorum, ...(quorum === 'kraft' && { controllers: 1 }) },
+    )
+    await world.startAll()
+    assert.deepEqual(await autoCreate(world), all(2))
+  })
+
+  test(`a sole broker whose file plans three replicas waits for the others (${quorum})`, async () => {
+    const settings = { ...small, 'offsets.topic.replication.factor': '3' }
+    const world = new ClusterWorld(3, 1, settings, { quorum, ...(quorum === 'kraft' && { controllers: 1 }) })
+    world.start(1)
+    await world.clock.advance(3 * soleHostWaitMs)
+    assert.deepEqual(await autoCreate(world), all(0))
+    for (const id of [2, 3]) world.start(id)
+    await world.untilAllServe()
+    assert.deepEqual(await autoCreate(world), all(3))
+  })
+}

@@ -1,8 +1,8 @@
 // Chooses the replication factor of a topic for which no request or setting names one (decision 0203).
 //
 // Promise: the topic gets three replicas, or one on each host. It never gets fewer because a registered broker is away, or because a voter
-// has not started yet. Beyond the promise: nothing announces a broker that is no voter, so such brokers are awaited only while nodes keep
-// joining. Topics that were created before them grow afterwards (plan-growth.ts).
+// or one of `odradek.expected.brokers` has not started yet. Beyond the promise: a broker that no file announces is awaited only while nodes
+// keep joining. Topics that were created before it grow afterwards (plan-growth.ts).
 import { unreachable } from '../../../base/assert.ts'
 import { defaultMinIsr, MIN_ISR, safeMinIsr, safeReplicationFactor } from '../../../config/default-min-isr.ts'
 import { hasControllerRegistration } from '../../../metadata/metadata-version.ts'
@@ -18,6 +18,8 @@ type Topic = ControllerRequest<'createTopics'>['topics'][number]
 type Situation =
   /** The cluster has three hosts, or all that it is going to have. */
   | 'complete'
+  /** Fewer brokers than `odradek.expected.brokers` have registered. */
+  | 'broker-missing'
   /** A voter has never registered, and may be a broker too. */
   | 'voter-missing'
   /** A node has just joined, and further brokers may follow. */
@@ -41,6 +43,11 @@ function factorOfHosts(state: ControllerState): number | Outcome {
   switch (situation) {
     case 'complete':
       return replicationFactorFor(hosts)
+    case 'broker-missing':
+      return refused(
+        'INVALID_REPLICATION_FACTOR',
+        `${soFar}, and not all of its ${state.settings.expectedBrokers} brokers have joined. Start them, lower odradek.expected.brokers, or name a replication factor.`,
+      )
     case 'voter-missing':
       return refused(
         'INVALID_REPLICATION_FACTOR',
@@ -60,11 +67,17 @@ function classify({ image, settings, joins }: ControllerState, hosts: number): S
   // Without a broker, the placement refuses the topic.
   if (hosts >= safeReplicationFactor || hosts === 0) return 'complete'
   const brokers = [...image.brokers.all()]
+  if (settings.expectedBrokers !== null) {
+    if (brokers.length >= settings.expectedBrokers) return 'complete'
+    return joins.hasJoinWithin(joinWaitMs) ? 'nodes-joining' : 'broker-missing'
+  }
   // A node's broker can register before its controller.
   const votingBrokers = brokers.filter((it) => settings.staticVoters.includes(it.id))
   const controllers = new Set([settings.nodeId, ...[...image.controllers.all(), ...votingBrokers].map((it) => it.id)])
   const joinedVoters = hasControllerRegistration(image.metadataVersion) ? controllers.size : Infinity
   if (joinedVoters < settings.voterCount) return joins.hasJoinWithin(joinWaitMs) ? 'nodes-joining' : 'voter-missing'
+  const isPlannedLarger = brokers.some((it) => (expectedHostsOf(it.features) ?? 0) > hosts)
+  if (isPlannedLarger) return joins.hasJoinWithin(joinWaitMs) ? 'nodes-joining' : 'complete'
   const areAllVotersBrokers =
     controllers.size >= settings.voterCount && [...controllers].every((id) => image.brokers.byId(id) !== undefined)
   // With ZooKeeper there are no voters, so nothing shows the number of nodes.
