@@ -27,8 +27,14 @@ async function start(nodes: number) {
     }
     return results
   }
+  /** Sends one batch with a record of each size. */
+  const sendSized = async (baseSequence: number, ...sizes: number[]): Promise<string> => {
+    const options = { producerId, producerEpoch: 0, baseSequence, timestamp: world.clock.wall() }
+    const records = sizes.map((size, index) => ({ value: Buffer.from(String(baseSequence + index).padEnd(size)) }))
+    return errorName((await produceRaw(world, 1, at, buildBatch(options, records))).errorCode)
+  }
   const stored = () => textsOf(world.recordsOf(world.leaderOf('t', 0), 't', 0))
-  return { world, send, stored }
+  return { world, send, sendSized, stored }
 }
 
 async function deleteTopic(world: ClusterWorld): Promise<void> {
@@ -121,4 +127,40 @@ test('a partition emptied by DeleteRecords accepts any sequence from an unknown 
   const deleted = await ask(world, 1, apis.deleteRecords, { topics, timeoutMs: requestMs })
   assert.equal(deleted.topics[0]?.partitions[0]?.lowWatermark, 1)
   assert.deepEqual(await send(1, 5), ['NONE'])
+})
+
+const small = { 'max.message.bytes': '1000' }
+
+test('a producer continues with the next sequence after its first batches are refused for good, also much later', async () => {
+  const { world, send, sendSized, stored } = await start(1)
+  await createTopic(world, 't', 1, small)
+  assert.deepEqual([await sendSized(0, 2000), await sendSized(1, 2000)], ['MESSAGE_TOO_LARGE', 'MESSAGE_TOO_LARGE'])
+  await world.clock.advance(60_000)
+  assert.deepEqual(await send(1, 3, 2, 3), ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['2', '3'])
+})
+
+test('the refusal of a later batch does not let the next one overtake the first', async () => {
+  const { world, send, sendSized } = await start(1)
+  await createTopic(world, 't', 1, small)
+  assert.notEqual(await sendSized(1, 2000), 'NONE')
+  assert.deepEqual(await send(1, 2, 0), ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'NONE'])
+})
+
+for (const isEmpty of [true, false])
+  test(`a batch in flight does not overtake the parts of a split one (${isEmpty ? 'empty' : 'used'} partition)`, async () => {
+    const { world, send, sendSized, stored } = await start(1)
+    await createTopic(world, 't', 1, small)
+    if (!isEmpty) await produceRaw(world, 1, at, batchOf('other'))
+    assert.equal(await sendSized(0, 600, 600), 'MESSAGE_TOO_LARGE')
+    assert.deepEqual(await send(1, 2, 0, 1, 2), ['NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE', 'NONE'])
+    assert.deepEqual(stored().slice(-3), ['0', '1', '2'])
+  })
+
+test('a producer that gives up a large batch of several records continues after one retry', async () => {
+  const { world, send, sendSized, stored } = await start(1)
+  await createTopic(world, 't', 1, small)
+  assert.equal(await sendSized(0, 600, 600), 'MESSAGE_TOO_LARGE')
+  assert.deepEqual(await send(1, 2, 2, 3), ['NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['2', '3'])
 })

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
-import { ErrorCode } from '../../../protocol/errors.ts'
+import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { BatchRefused } from '../../../protocol/records/leader-checks.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
@@ -26,9 +26,11 @@ const transientErrors: ReadonlySet<number> = new Set([
  * for. If the first batch is rejected and the second, already in flight, is stored, the first is out of order for ever and its records are lost.
  *
  * 1. A partition that never held a record requires sequence 0, as in Kafka 4.5. Producers that may have written to a deleted topic of the same name,
- *    or on another site, are exempt, because librdkafka and kafkajs do not recover from OUT_OF_ORDER_SEQUENCE_NUMBER.
+ *    or on another site, are exempt, because librdkafka and kafkajs do not recover from OUT_OF_ORDER_SEQUENCE_NUMBER. If the first
+ *    batch is refused for good, the one after it counts as the first, because aiokafka continues with the next sequence.
  * 2. After a transient error, the producer's later batches get a retriable error until it goes back to a batch that was rejected. Producers retry in
  *    order, so that batch is the oldest one outstanding. This covers re-created topics, and leader changes of partitions that hold records.
+ *    A batch of several records that is too large counts too, because Java's producer sends its parts with the same sequences.
  */
 export class FirstBatchOrder {
   private readonly clock: Clock
@@ -36,6 +38,8 @@ export class FirstBatchOrder {
   /** The base sequence of the batch that was rejected last; oldest entry first. */
   private readonly rejected = new Map<string, number>()
   private lastRejectionAt: Millis = 0
+  /** The end of the sequences from 0 on that were refused for good; oldest entry first. A producer may continue at any time. */
+  private readonly refusedEnds = new Map<string, number>()
 
   constructor(clock: Clock, deletedTopics: DeletedTopics) {
     this.clock = clock
@@ -44,17 +48,19 @@ export class FirstBatchOrder {
 
   /** Call this for every batch that was not appended. `topic` is the name or the id, whichever the request has; `records` are not validated. */
   onRejected(topic: string, partition: number, records: Buffer, error: number): void {
-    if (!transientErrors.has(error)) return
     const header = headerOrProblem(records, 0)
     if (typeof header === 'string' || header.producerId < 0) return
+    const { baseSequence, recordCount } = header
     const key = keyOf(topic, partition, header)
-    this.rejected.delete(key)
-    this.rejected.set(key, header.baseSequence)
-    this.lastRejectionAt = this.clock.mono()
-    for (const oldest of this.rejected.keys()) {
-      if (this.rejected.size <= rejectionsMax) break
-      this.rejected.delete(oldest)
+    if (isFinal(error) && this.mayBeFirst(key, baseSequence)) remember(this.refusedEnds, key, baseSequence + recordCount)
+    if (transientErrors.has(error) || (error === ErrorCode.MESSAGE_TOO_LARGE && recordCount > 1)) {
+      remember(this.rejected, key, baseSequence)
+      this.lastRejectionAt = this.clock.mono()
     }
+  }
+
+  private mayBeFirst(key: string, baseSequence: number): boolean {
+    return baseSequence === 0 || baseSequence === this.refusedEnds.get(key)
   }
 
   /** Null if the batch may go to the log, which checks the sequence numbers of the producers that it knows. `topic` is as for `onRejected`. */
@@ -62,8 +68,8 @@ export class FirstBatchOrder {
     const { producerId, baseSequence } = header
     if (producerId < 0) return null
     if (
-      baseSequence !== 0 &&
       partition.log.logEndOffset === 0 &&
+      !this.mayBeFirst(keyOf(topic, partition.partition, header), baseSequence) &&
       !mayHaveMoved &&
       !this.deletedTopics.mayHaveWrittenTo(partition.topic, producerId)
     ) {
@@ -83,6 +89,20 @@ export class FirstBatchOrder {
     const sequence = this.rejected.get(key)
     this.rejected.delete(key)
     return sequence
+  }
+}
+
+/** A sequence error is the consequence of an earlier batch's error, and clients send the batch again. */
+function isFinal(error: number): boolean {
+  return !isRetriable(error) && error !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+}
+
+function remember(sequences: Map<string, number>, key: string, sequence: number): void {
+  sequences.delete(key)
+  sequences.set(key, sequence)
+  for (const oldest of sequences.keys()) {
+    if (sequences.size <= rejectionsMax) break
+    sequences.delete(oldest)
   }
 }
 
