@@ -7,6 +7,7 @@ import type { GroupHandlersContext } from './api/groups/context.ts'
 import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
 import { StaleCommits } from './api/groups/stale-commits.ts'
 import { abortingMovedCommits } from './api/groups/txn-offset-commit.ts'
+import { EarlierProduces } from './api/produce/earlier-produces.ts'
 import { readinessRules } from './api/readiness/readiness-rules.ts'
 import { readyHandlers } from './api/readiness/ready-handlers.ts'
 import type { BrokerParts } from './broker-parts.ts'
@@ -32,6 +33,12 @@ export const stages: readonly Stage[] = [
     apis: 'all',
     work: 'Waits until the broker serves.',
     wrap: (next, { listeners }) => listeners.gate.guard(next),
+  },
+  {
+    name: 'Order',
+    apis: 'all that can see records',
+    work: 'Waits for the earlier Produce requests of the connection.',
+    wrap: (next, { replicas: { hosted } }) => new EarlierProduces(hosted).wrap(next),
   },
   {
     name: 'Isolation',
