@@ -756,6 +756,7 @@ export class LogDirectory {
       config,
       recoveryPoint: this.checkpoints.offsetOf('recoveryPoints', name) ?? NONE_STORED,
       logStartOffset: this.checkpoints.offsetOf('logStarts', name) ?? 0,
+      highWatermark: this.checkpoints.offsetOf('highWatermarks', name),
       cleanShutdown: false,
       pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
       rewritesUnflushed: this.mayFollowFailedSync(name),

@@ -1,7 +1,7 @@
 import { unreachable } from '../base/assert.ts'
 import type { Offset } from '../base/units.ts'
 import type { CompactionState } from '../protocol/compaction-state.ts'
-import { compactionFileName, loadCompactionState } from './compaction/compaction-state.ts'
+import { loadCompactionState } from './compaction/compaction-state.ts'
 import type { CorruptRange } from './corrupt-ranges.ts'
 import { checkOrigin, markedLogNames, syncExisting } from './journal/markers.ts'
 import type { LeaderEpochCache } from './leader-epoch-cache.ts'
@@ -98,7 +98,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, given: Partit
     corruptRanges: log.corruptRanges,
     isDirectoryDurable: isAsClosed && hasSameFiles,
     isDurablyEmpty: wasAlwaysEmpty && (isNew || hasSameFiles),
-    compaction: loadCompactionState(ports, stored.options, { hasFile: names.has(compactionFileName), ...offsets }),
+    compaction: loadCompactionState(ports, stored.options, { stored: stored.compaction, ...offsets }),
   }
 }
 

@@ -46,6 +46,8 @@ export interface PartitionLogOptions {
   /** Offsets below this are known to be durable. NONE_STORED if there is no checkpoint entry. */
   readonly recoveryPoint: Offset
   readonly logStartOffset: Offset
+  /** From replication-offset-checkpoint. It may lag, and a truncation does not lower it. */
+  readonly highWatermark?: Offset | undefined
   /** The last shutdown was clean: skip recovery, and use the checkpoints and indexes as they are. */
   readonly cleanShutdown: boolean
   readonly shared: LogShared

@@ -49,19 +49,27 @@ export function encodeCompactionState(compaction: CompactionState): Buffer {
   return encodeChecked(compactionStateField.schema, compaction)
 }
 
+/** `names` are the files of the directory. Null if the file is malformed. Throws DiskError. */
+export function readCompactionState({ disk }: LogPorts, directory: string, names: ReadonlySet<string>): CompactionState | null {
+  return names.has(compactionFileName)
+    ? readChecked(disk, `${directory}/${compactionFileName}`, compactionStateField.schema)
+    : neverCompacted
+}
+
 interface Loaded {
-  readonly hasFile: boolean
+  /** The result of `readCompactionState`. */
+  readonly stored: CompactionState | null
   readonly logStartOffset: Offset
   readonly activeBaseOffset: Offset
 }
 
 /**
- * Reads the compaction state file, which always covers the cleaner checkpoint. If it does not, Kafka or an earlier release has cleaned the log, and
- * any tombstone or marker below the checkpoint may be gone. Throws DiskError.
+ * The compaction state file always covers the cleaner checkpoint. If it does not, Kafka or an earlier release has cleaned the log, and
+ * any tombstone or marker below the checkpoint may be gone.
  */
 export function loadCompactionState(ports: LogPorts, { directory, cleanedOffset }: PartitionLogOptions, log: Loaded): CompactionState {
   const path = `${directory}/${compactionFileName}`
-  const stored = log.hasFile ? readChecked(ports.disk, path, compactionStateField.schema) : neverCompacted
+  const { stored } = log
   if (stored === null) {
     ports.log.write('warn', 'checkpoint-unreadable', `Cannot parse ${path}. Replicas that are behind will copy the log again.`)
     return unknownCompactionState(ports, log.activeBaseOffset)

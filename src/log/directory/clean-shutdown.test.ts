@@ -7,6 +7,7 @@ import { buildTestBatch, readAll } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import type { LogDirectory } from '../log-directory.ts'
 import type { PartitionLog } from '../partition-log.ts'
+import { overwrite } from '../recovery/fixture.test.ts'
 import { config, topicId, World } from './fixture.test.ts'
 
 const brokerEpoch = 7
@@ -116,3 +117,20 @@ for (const [name, change] of Object.entries(changes)) {
     }
   })
 }
+
+for (const event of ['a clean shutdown', 'a kill'])
+  test(`after ${event}, the checkpoints reveal a flipped low bit in the last offset of a compacted log`, async () => {
+    const disk = new MemoryDisk()
+    const { directory, log } = await start(disk)
+    for (let count = 0; count < 2; count++) log.appendAsLeader(buildTestBatch(), 1, 0)
+    await log.flush()
+    if (event === 'a kill') await directory.writeCheckpoints((it) => it.logEndOffset)
+    else await stop(disk, directory)
+    disk.kill()
+    const lowestOffsetByte = buildTestBatch().length + 7
+    overwrite(disk, log.activeLogPath, lowestOffsetByte, Buffer.from([1 ^ 4]))
+    const reopened = new World(disk).open({ onCorruptionDetected: () => {} })
+    await reopened.openAll(() => ({ ...config, cleanupCompact: true }))
+    const recovered = reopened.logs.get('t-0')
+    assert.deepEqual([recovered?.corruption?.startOffset, recovered?.logEndOffset], [1, 2])
+  })

@@ -43,6 +43,10 @@ const unremarkable: LastBatchFacts = {
   beganUnknownEpoch: false,
   followsOnlyGap: false,
   gap: 0,
+  baseOffset: 20,
+  endOffset: 23,
+  knownEnds: [],
+  compactedBelow: 0,
   isContiguous: true,
   keepsCorruption: true,
 }
@@ -59,6 +63,19 @@ test('a batch whose offset has a flipped high bit is misplaced in a compacted lo
   const verdicts = [2 ** 15, 2 ** 16, 2 ** 16 + 1, 2 ** 26].map((gap) => classifyLastBatch({ ...compacted, gap }))
   assert.deepEqual(verdicts, ['in-place', 'misplaced', 'in-place', 'misplaced'])
   assert.equal(classifyLastBatch({ ...compacted, gap: 2 ** 26, followedBy: 'next-segment' }), 'in-place')
+})
+
+test('a batch above the compacted offsets is misplaced if it fits a known end only without its gap', () => {
+  const raised = { ...unremarkable, isContiguous: false, gap: 4, knownEnds: [19], compactedBelow: 19 }
+  assert.equal(classifyLastBatch(raised), 'misplaced')
+  for (const doubt of [
+    { compactedBelow: 20 },
+    { knownEnds: [] },
+    { knownEnds: [18, 20] },
+    { knownEnds: [19, 23] },
+    { gap: 0, knownEnds: [23] },
+  ])
+    assert.equal(classifyLastBatch({ ...raised, ...doubt }), 'in-place')
 })
 
 test('an epoch that the checkpoint lacks is raised only if a lower one follows, in a log that keeps corruption', () => {

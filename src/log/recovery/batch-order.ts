@@ -4,8 +4,8 @@
  *
  * Promise: the accepted batches have ascending offsets within their segment's range, and epochs that never fall. If one batch has a raised
  * offset or epoch, that batch is rejected, and not the intact ones that seem out of order after it. Beyond that, a later batch is rejected
- * or none: an offset that is raised by less than 65,536 passes in a log that may have gaps, and a raised epoch passes unless a
- * lower one follows in the same segment.
+ * or none: a raised epoch passes unless a lower one follows in the same segment. In a log that may have gaps, an offset that is raised by
+ * less than 65,536 passes where compaction has been, and elsewhere unless a checkpoint or the next batch shows the true one.
  */
 import type { Epoch, Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -62,6 +62,13 @@ export interface LastBatchFacts {
   readonly followsOnlyGap: boolean
   /** The number of offsets that are missing before the batch. */
   readonly gap: number
+  readonly baseOffset: Offset
+  /** The offset after its last record. */
+  readonly endOffset: Offset
+  /** The offsets at which a batch ends, according to the checkpoints and to a next batch that is out of order. */
+  readonly knownEnds: readonly Offset[]
+  /** Compaction is known to have reached this offset. A mirror, or a copy that Kafka has made, can have gaps above it. */
+  readonly compactedBelow: Offset
   /** The log is not known to be compacted. */
   readonly isContiguous: boolean
   /** The log opens around corrupt bytes. The alternative is a refusal, for which any rejected batch suffices. */
@@ -88,12 +95,18 @@ function hasRaisedEpoch({ followedBy, beganUnknownEpoch, keepsCorruption }: Last
   return followedBy === 'lower-epoch' && beganUnknownEpoch
 }
 
-function isMisplaced({ followedBy, followsOnlyGap, gap, isContiguous }: LastBatchFacts): boolean {
+function isMisplaced(facts: LastBatchFacts): boolean {
+  const { followedBy, followsOnlyGap, gap, isContiguous } = facts
   // The batch ends below the next segment, which confirms its offsets.
   if (followedBy === 'next-segment') return false
-  if (isOneHighBit(gap)) return true
+  if (isOneHighBit(gap) || fitsOnlyWithoutGap(facts)) return true
   // A follower can copy a compacted log without knowing that it is one, but then it usually has several gaps.
   return isContiguous && followsOnlyGap
+}
+
+/** No compaction is known to explain the gap, and the batch would end at a known end only if the gap were closed. */
+function fitsOnlyWithoutGap({ baseOffset, endOffset, gap, knownEnds, compactedBelow }: LastBatchFacts): boolean {
+  return baseOffset > compactedBelow && knownEnds.includes(endOffset - gap) && !knownEnds.includes(endOffset)
 }
 
 /** A flipped bit leaves a gap that is a power of two. Compaction often leaves a small one, but hardly one of this size. */

@@ -71,9 +71,10 @@ export async function recoverSegment(
 
 /** Accepts batches until one is invalid or out of order. */
 async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<ScannedBatches> {
-  const { options, checkpointedEpochs, isContiguous } = log.stored
+  const { options, checkpointedEpochs, isContiguous, compactedBelow, checkpointedEnds } = log.stored
   const { segment } = pass
-  const last = { position: from, gap: 0, beganUnknownEpoch: false, precedesLowerEpoch: false }
+  const last = { position: from, baseOffset: 0, gap: 0, beganUnknownEpoch: false, precedesLowerEpoch: false }
+  const knownEnds = [...checkpointedEnds]
   let unflushedAt = Infinity
   const visit: ScanVisit = (header, position, batch) => {
     if (log.logEndOffset === pass.nextBaseOffset) return 'stop'
@@ -81,10 +82,12 @@ async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<Sc
     const disorder = findDisorder(header, pass, log)
     if (disorder !== null) {
       last.precedesLowerEpoch = disorder.kind === 'lower-epoch'
+      knownEnds.push(header.baseOffset)
       return disorder
     }
     if (position === 0) log.keepEpochs(pass.previousEnd, log.logEndOffset, header.leaderEpoch)
     last.position = position
+    last.baseOffset = header.baseOffset
     last.gap = header.baseOffset - log.logEndOffset
     const beginsEpoch = log.accept(segment, header, position, batch)
     last.beganUnknownEpoch = beginsEpoch && checkpointedEpochs.every((it) => it.epoch !== header.leaderEpoch)
@@ -100,6 +103,10 @@ async function scanFrom(log: RecoveredLog, pass: Pass, from: number): Promise<Sc
     beganUnknownEpoch: last.beganUnknownEpoch,
     followsOnlyGap: last.gap > 0 && log.gaps === 1,
     gap: last.gap,
+    baseOffset: last.baseOffset,
+    endOffset: log.logEndOffset,
+    knownEnds,
+    compactedBelow,
     isContiguous,
     keepsCorruption: options.onCorruption === 'keep',
   })

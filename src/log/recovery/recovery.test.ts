@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { Offset } from '../../base/units.ts'
 import { buildTestBatch, LogWorld, silentLog } from '../../sim/log-world.ts'
+import { compactionFileName, encodeCompactionState, neverCompacted } from '../compaction/compaction-state.ts'
 import { OpenFiles } from '../open-files.ts'
 import { type LoadedLog, loadLog } from '../log-loader.ts'
 import type { PartitionLogOptions } from '../options.ts'
@@ -128,6 +129,38 @@ test('a corrupt batch that no crash explains is reported at its offsets, also by
   })
 })
 
+test('in a compacted log, a batch whose offset is raised past the end of the log is reported', async () => {
+  await forSeeds(150, async (prng) => {
+    const log = await writeLog(prng, true)
+    const isGapless = (at: number): boolean => log.batches[at]?.baseOffset === log.batches[at - 1]?.endOffset
+    const at = log.batches.length - prng.pick([1, 1, 2])
+    const batch = log.batches[at] ?? assert.fail('no batch')
+    const isLast = batch.endOffset === log.endOffset
+    // The cleaner leaves no gap in the last segment.
+    if (!isGapless(at) || !(isLast || isGapless(at + 1)) || batch.path !== log.batches.at(-1)?.path) return
+    setBaseOffset(log.world.disk, batch, batch.baseOffset + 2 ** prng.between(isLast ? 0 : 2, 15))
+    // A clean start verifies only the end of the log.
+    const start =
+      isLast && prng.chance(0.5)
+        ? { cleanShutdown: true, recoveryPoint: log.endOffset }
+        : { pageCacheSurvived: true, recoveryPoint: 0, highWatermark: log.endOffset }
+    const expected = [[batch.baseOffset, batch.endOffset]]
+    assert.deepEqual(rangesOf(await load(log, { ...start, cleanedOffset: batch.segmentBase })), expected)
+    assert.deepEqual(rangesOf(await load(log, { recoveryPoint: 0 })), expected)
+  })
+})
+
+test('an intact copy of a compacted log opens with any earlier high watermark, although its compaction is unknown', async () => {
+  await forSeeds(100, async (prng) => {
+    const log = await writeLog(prng, true)
+    for (const { endOffset: highWatermark } of log.batches) {
+      // A log that failed to open keeps the checkpoints of a crash through a clean shutdown.
+      const cleanShutdown = highWatermark === log.endOffset && prng.chance(0.5)
+      assertIsExactly(await load(log, { highWatermark, recoveryPoint: highWatermark - 1, cleanShutdown }), log, log.batches)
+    }
+  })
+})
+
 test('a corrupt batch among those that a power loss may have damaged ends the log', async () => {
   await forSeeds(100, async (prng) => {
     const log = await writeLog(prng)
@@ -205,6 +238,14 @@ async function logOf(...segments: readonly (readonly Offset[])[]): Promise<Pick<
 }
 
 const segmentPath = (baseOffset: Offset): string => `${directory}/${segmentName(baseOffset)}.log`
+
+test('a high watermark from before a follower started over does not reject a batch that its compaction state explains', async () => {
+  const log = await logOf([0, 5])
+  const state = { ...neverCompacted, cleanedBelow: 5 }
+  log.world.disk.replaceSmallSync(`${directory}/${compactionFileName}`, encodeCompactionState(state))
+  const loaded = await load(log, { recoveryPoint: 0, highWatermark: 2 })
+  assert.deepEqual([loaded.suspectedCorruption, loaded.logEndOffset], [null, 6])
+})
 
 test('the scan does not continue after corruption at an offset that no index entry can hold', async () => {
   const log = await logOf([0, 1], [2 ** 40])

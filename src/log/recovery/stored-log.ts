@@ -1,6 +1,7 @@
 /** Gathers the facts about a log's directory that recovery starts from. It reads no batches. */
 import type { Offset, Timestamp } from '../../base/units.ts'
-import { compactionFileName } from '../compaction/compaction-state.ts'
+import type { CompactionState } from '../../protocol/compaction-state.ts'
+import { compactionFileName, readCompactionState } from '../compaction/compaction-state.ts'
 import { corruptMarkerOf } from '../corrupt-ranges.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
 import { type LogPrefix, prefixFileName, prefixMarkerName } from '../log-prefix.ts'
@@ -32,6 +33,12 @@ export interface StoredLog {
   readonly hasAllWrites: boolean
   /** The log is not known to be compacted, so it should have no gaps between offsets. */
   readonly isContiguous: boolean
+  /** Null if its file is malformed. */
+  readonly compaction: CompactionState | null
+  /** Compaction is known to have reached this offset, in this log or in the one that it copies. */
+  readonly compactedBelow: Offset
+  /** The offsets at which a checkpoint says that a batch ends. */
+  readonly checkpointedEnds: readonly Offset[]
 }
 
 /** `names` are the files of the directory. Completes an interrupted deletion of the oldest segments. Throws CorruptLogError, DiskError. */
@@ -55,6 +62,7 @@ export function readStoredLog(ports: LogPorts, given: PartitionLogOptions, names
   const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs: epochFile, snapshots }) : null
   removeSnapshotsOfDeletedSegments(snapshots, segments)
 
+  const compaction = readCompactionState(ports, directory, names)
   const hasMarker = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
   return {
     ports,
@@ -70,7 +78,15 @@ export function readStoredLog(ports: LogPorts, given: PartitionLogOptions, names
     checkpointedEpochs: withPrefixEpochs(prefix, epochFile ?? []),
     hasAllWrites: lastWriter === 'odradek-in-this-boot',
     isContiguous: !options.config.cleanupCompact && !wasCleaned(options),
+    compaction,
+    compactedBelow: Math.max(options.cleanedOffset ?? 0, compaction?.cleanedBelow ?? Infinity),
+    checkpointedEnds: checkpointedEndsOf(options),
   }
+}
+
+/** The recovery point of an open log can lie inside a batch. So can the log start offset, to which the high watermark is raised. */
+function checkpointedEndsOf({ highWatermark = 0, recoveryPoint, cleanShutdown, logStartOffset }: PartitionLogOptions): readonly Offset[] {
+  return [highWatermark, ...(cleanShutdown ? [recoveryPoint] : [])].filter((it) => it > logStartOffset)
 }
 
 export function firstOffsetOf(segments: readonly Segment[]): Offset {
