@@ -165,6 +165,7 @@ export type OpenOptions = { readonly create: boolean } | { readonly create: fals
 export interface FileTimes {
   /** Equals `modifiedAt` if the file system does not record it. */
   readonly createdAt: Timestamp
+  /** With the fraction of a millisecond, if the file system has it. */
   readonly modifiedAt: Timestamp
 }
 

@@ -26,19 +26,106 @@ function assertExpiresAfter(log: PartitionLog, time: number): void {
   assert.notEqual(log.deleteOldSegments(log.logEndOffset, time + 1), 0)
 }
 
+const restarts = ['a restart', 'a kill', 'a power loss'] as const
+
+async function restart(world: LogWorld, log: PartitionLog, event: (typeof restarts)[number]): Promise<PartitionLog> {
+  await log.flush()
+  if (event === 'a restart') await log.close()
+  if (event === 'a kill') world.disk.kill()
+  if (event === 'a power loss') world.disk.crash(new Prng(1))
+  return world.open({ cleanShutdown: event === 'a restart' })
+}
+
 for (const timestamp of [-1, 1])
-  for (const event of ['nothing', 'a restart', 'a kill', 'a power loss'])
-    test(`a record with timestamp ${timestamp} stays for the retention after its arrival, through ${event}`, async () => {
+  for (const event of ['nothing', 'a restart', 'a kill'] as const)
+    test(`a record with timestamp ${timestamp} stays for the retention after its confirmed arrival, through ${event}`, async () => {
       const { world, clock, log } = await start()
       const arrivedAt = clock.now
       append(log, arrivedAt, timestamp)
-      await log.flush()
+      log.confirmArrivals(arrivedAt)
       clock.now += hourMs
-      if (event === 'a restart') await log.close()
-      if (event === 'a kill') world.disk.kill()
-      if (event === 'a power loss') world.disk.crash(new Prng(1))
-      assertExpiresAfter(event === 'nothing' ? log : await world.open({ cleanShutdown: event === 'a restart' }), arrivedAt + retentionMs)
+      assertExpiresAfter(event === 'nothing' ? log : await restart(world, log, event), arrivedAt + retentionMs)
     })
+
+for (const first of restarts)
+  for (const second of restarts)
+    test(`records that a slow clock has dated stay for the retention, through ${first} and ${second} before the next check`, async () => {
+      const { world, clock, log } = await start()
+      append(log, clock.now)
+      log.roll(clock.now)
+      append(log, clock.now)
+      const reopened = await restart(world, log, first)
+      clock.now += 10 * retentionMs
+      const corrected = await restart(world, reopened, second)
+      corrected.confirmArrivals(clock.now)
+      assertExpiresAfter(corrected, clock.now + retentionMs)
+    })
+
+test('a power loss that undoes the correction of an arrival also undoes its confirmation', async () => {
+  const { world, clock, log } = await start()
+  append(log, clock.now)
+  log.confirmArrivals(clock.now + 10 * retentionMs)
+  clock.now += 10 * retentionMs
+  assertExpiresAfter(await restart(world, log, 'a power loss'), clock.now + retentionMs)
+})
+
+test('a kill dates only the segments with unconfirmed records again', async () => {
+  const { world, clock, log } = await start()
+  const arrivedAt = clock.now
+  append(log, arrivedAt)
+  log.roll(arrivedAt)
+  append(log, arrivedAt)
+  log.confirmArrivals(arrivedAt)
+  append(log, arrivedAt)
+  clock.now += hourMs
+  const reopened = await restart(world, log, 'a kill')
+  assertExpiresAfter(reopened, arrivedAt + retentionMs)
+  assertExpiresAfter(reopened, clock.now + retentionMs)
+})
+
+for (const check of ['confirmArrivals', 'boundArrivals'] as const)
+  test(`a broker that is killed every hour deletes a record an hour late, with ${check}`, async () => {
+    const { world, clock, log: first } = await start()
+    let log = first
+    const arrivedAt = clock.now
+    append(log, arrivedAt)
+    while (clock.now < arrivedAt + retentionMs) {
+      clock.now += hourMs
+      log = await restart(world, log, 'a kill')
+      log[check](clock.now)
+    }
+    assertExpiresAfter(log, arrivedAt + hourMs + retentionMs)
+  })
+
+test('with tied clocks, a start counts from the later one', async () => {
+  const { world, clock, log } = await start()
+  append(log, clock.now)
+  const arrivedAt = clock.now + 10 * retentionMs
+  log.boundArrivals(arrivedAt)
+  clock.now = arrivedAt + hourMs
+  assertExpiresAfter(await restart(world, log, 'a kill'), arrivedAt + retentionMs)
+})
+
+test("the time of a file from Kafka's clean shutdown counts, also after a kill before the first check", async () => {
+  const { world, clock, log } = await start()
+  const arrivedAt = clock.now
+  append(log, arrivedAt)
+  await log.close()
+  world.disk.setModifiedTime(log.activeLogPath, arrivedAt)
+  clock.now += hourMs
+  assertExpiresAfter(await restart(world, await world.open({ cleanShutdown: true }), 'a kill'), arrivedAt + retentionMs)
+})
+
+test('kills do not keep a record for ever on a file system that stores whole seconds', async () => {
+  const { world, clock, log } = await start()
+  const setModifiedTime = world.disk.setModifiedTime.bind(world.disk)
+  world.disk.setModifiedTime = (path, time) => setModifiedTime(path, time - (time % 1_000))
+  const arrivedAt = clock.now
+  append(log, arrivedAt)
+  log.confirmArrivals(arrivedAt)
+  clock.now += hourMs
+  assertExpiresAfter(await restart(world, await restart(world, log, 'a kill'), 'a kill'), arrivedAt + retentionMs)
+})
 
 test('a later timestamp counts instead of the arrival', async () => {
   const { clock, log } = await start()
@@ -111,6 +198,7 @@ test('an agreed time that is out of date ages no record', async () => {
 test('a file from the future expires when the process has had it for the retention', async () => {
   const { world, clock, log } = await start()
   append(log, clock.now + 100 * retentionMs)
+  log.confirmArrivals(null)
   await log.close()
   const reopened = await world.open({ cleanShutdown: true })
   clock.now += retentionMs

@@ -26,7 +26,7 @@ import { replayProducers, replayError } from './producers/replay.ts'
 import type { LoadedLog } from './log-loader.ts'
 import { epochFileName } from './recovery/epoch-file.ts'
 import { anyClock, ArrivalClock } from './segments/arrival-clock.ts'
-import type { ClockBounds, Instant } from './segments/arrival-times.ts'
+import type { ArrivalTimes, Instant } from './segments/arrival-times.ts'
 import { endBelow, positionOf } from './segments/lookup.ts'
 import { runNow } from './segments/scan.ts'
 import { relativeOffsetMax, Segment, segmentName, segmentSuffix, UndoError } from './segments/segment.ts'
@@ -674,12 +674,18 @@ export class LocalLog {
 
   /** Corrects the arrivals since the last call, and stores them. With null, this broker's clock is trusted. */
   confirmArrivals(clusterTime: Timestamp | null): void {
-    this.saveArrivals(clusterTime === null ? anyClock : this.arrivalClock.read(clusterTime))
+    const bounds = clusterTime === null ? anyClock : this.arrivalClock.read(clusterTime)
+    this.saveArrivals((it) => it.confirm(bounds))
   }
 
-  private saveArrivals(bounds: ClockBounds): void {
+  boundArrivals(latestTime: Timestamp): void {
+    const offsetMs = latestTime - this.ports.clock.mono()
+    this.saveArrivals((it) => it.boundBy(offsetMs))
+  }
+
+  private saveArrivals(change?: (arrival: ArrivalTimes) => void): void {
     for (const segment of this.segments) {
-      segment.arrival.confirm(bounds)
+      change?.(segment.arrival)
       segment.saveArrival(this.ports.disk)
     }
   }
@@ -1199,7 +1205,7 @@ export class LocalLog {
     if (this.isClosed) return
     this.checkUsable()
     this.guarded(() => this.truncateChunks())
-    this.saveArrivals(this.arrivalClock.estimate())
+    this.saveArrivals()
     this.sealActive()
     if (this.end > 0 && this.snapshots.latest !== this.end) this.tryWriteSnapshot()
     if (this.end > 0 && this.active.size === 0) this.tryCreateIndexFiles()

@@ -478,6 +478,11 @@ export class PartitionLog {
     this.local.guarded(() => this.local.confirmArrivals(clusterTime))
   }
 
+  /** Call this instead if the brokers' clocks are tied, with the later one. Otherwise each start would date the same records again. */
+  boundArrivals(latestTime: Timestamp): void {
+    this.local.guarded(() => this.local.boundArrivals(latestTime))
+  }
+
   /** No record from `from` to before `until` arrived after this time. Null if one is recent, so that a copy can date them itself. */
   arrivalOf(from: Offset, until: Offset): Timestamp | null {
     const { local } = this

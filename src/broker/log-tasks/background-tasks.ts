@@ -193,7 +193,8 @@ export class BackgroundTasks {
    */
   private retain(partition: HostedPartition, agreed: Agreement | null): void {
     try {
-      if (agreed !== null && agreed.clusterTime !== null) partition.log.confirmArrivals(agreed.clusterTime)
+      if (agreed?.clusterTime === null) partition.log.boundArrivals(agreed.latestTime)
+      else if (agreed !== null) partition.log.confirmArrivals(agreed.clusterTime)
       // Segments below the log start offset need no agreement.
       this.deleteOld(partition, agreed ?? { now: this.clock.wall(), retentionMs: -1, retentionBytes: -1 })
     } catch (error) {

@@ -1,6 +1,6 @@
 import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import type { Clock, Log } from '../../base/ports.ts'
-import { type Millis, NO_UUID, type NodeId, type Timestamp, type Uuid } from '../../base/units.ts'
+import { type Millis, NO_UUID, type NodeId, type Uuid } from '../../base/units.ts'
 import { segmentLimitsOf } from '../../log/log-config.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
@@ -11,7 +11,7 @@ import type { BrokerChannel } from '../channels/broker-channel.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import { agreedLimits, type CastVote, type Poll, type RetentionLimits, type Vote, withoutOutdatedVotes } from './agreed-limits.ts'
-import { clusterTimeOf } from './cluster-time.ts'
+import { type ClusterTime, clusterTimeOf } from './cluster-time.ts'
 import { describeDisagreement, describeWait } from './poll-text.ts'
 import { PeerVotes } from './peer-votes.ts'
 
@@ -24,10 +24,7 @@ interface RetentionAgreementDeps {
   isCurrent(): boolean
 }
 
-export interface Agreement extends RetentionLimits {
-  /** See `clusterTimeOf`. */
-  readonly clusterTime: Timestamp | null
-}
+export interface Agreement extends RetentionLimits, ClusterTime {}
 
 export interface RetainedPartition {
   readonly name: string
@@ -60,7 +57,7 @@ export class RetentionAgreement {
     const { view, ports } = this.deps
     if (this.runsAlone > 0) {
       const own = this.ownLimits(topicId)
-      return own && { ...own, clusterTime: null }
+      return own && { ...own, clusterTime: null, latestTime: own.now }
     }
     const startedAt = ports.clock.mono()
     const replicas = view.image.partition(topicId, partition)?.replicas ?? []
@@ -169,7 +166,7 @@ export class RetentionAgreement {
     })
     const agreed = agreedLimits(poll)
     this.maybeLog(subject, poll, agreed === null)
-    return agreed && { ...agreed, clusterTime: clusterTimeOf(poll) }
+    return agreed && { ...agreed, ...clusterTimeOf(poll) }
   }
 
   private awaitsOthers(): boolean {

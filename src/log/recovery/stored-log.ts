@@ -45,8 +45,10 @@ export interface StoredLog {
 export function readStoredLog(ports: LogPorts, given: PartitionLogOptions, names: ReadonlySet<string>, now: Timestamp): StoredLog {
   const { disk } = ports
   const { directory } = given
+  // The time that a test has skipped corrects no clock, so it still ages unconfirmed records.
+  const loadedAt = { wall: now - (ports.clock.skippedMs?.() ?? 0), mono: ports.clock.mono() }
   const segments = segmentBases(names).map((base) =>
-    Segment.load(given.shared.files, disk, directory, base, names, { wall: now, mono: ports.clock.mono() }),
+    Segment.load(given.shared.files, disk, directory, base, names, loadedAt, given.cleanShutdown),
   )
   const epochFile = readEpochs(ports, directory, names)
   const options = withVerifiedLogStart(ports, withCleanedOffset(given, names), epochFile, segments)

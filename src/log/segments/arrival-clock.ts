@@ -4,6 +4,13 @@ import type { ClockBounds } from './arrival-times.ts'
 
 /** A reading of the cluster's time may be this far behind when it is used. */
 const readingAgeMsMax: Millis = 60_000
+/** A smaller difference between two readings is not a step of the clock. */
+export const stepMsMin: Millis = readingAgeMsMax
+
+/** The monotonic time, with the time that a test has skipped. Unlike a step of the wall clock, that time ages records. */
+export function steadyTimeOf(clock: Pick<Clock, 'mono' | 'skippedMs'>): Millis {
+  return clock.mono() + (clock.skippedMs?.() ?? 0)
+}
 
 export const anyClock: ClockBounds = { offsetMsMin: -Infinity, offsetMsMax: Infinity, stepMs: 0 }
 
@@ -30,16 +37,11 @@ export class ArrivalClock {
     return {
       offsetMsMin: Math.min(earlier, offsetMs),
       offsetMsMax: Math.max(earlier, offsetMs) + readingAgeMsMax,
-      stepMs: stepMs > readingAgeMsMax ? stepMs : 0,
+      stepMs: stepMs > stepMsMin ? stepMs : 0,
     }
   }
 
-  /** The bounds without a new reading. The cluster's time cannot be earlier than the last one implies. */
-  estimate(): ClockBounds {
-    return { ...anyClock, offsetMsMin: this.offsetMs ?? -Infinity }
-  }
-
   private steadyOffsetOf(time: Timestamp): Millis {
-    return time - this.clock.mono() - (this.clock.skippedMs?.() ?? 0)
+    return time - steadyTimeOf(this.clock)
   }
 }

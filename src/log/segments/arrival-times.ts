@@ -1,10 +1,11 @@
 // The promise: no record of a segment arrived in its partition after `latestBy`. Retention counts from that time, so a record stays for
 // `retention.ms` whatever its timestamp (decision 0196).
 //
-// The time is stored as the modification time of the log file, as Kafka does for records without a timestamp. Every write sets it, so
-// a crash, or a program that copies the file, can only make it later. `save` sets it back for a file whose records are older than itself.
-import type { Disk, FileTimes } from '../../base/ports.ts'
+// This broker's clock may be behind, so its dates count only until the process ends, unless a retention check confirms them. A start dates
+// an unconfirmed segment again.
+import type { Disk } from '../../base/ports.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
+import { loadArrival, storeArrival } from './stored-arrival.ts'
 
 /** One reading of the wall clock and the monotonic clock. */
 export interface Instant {
@@ -29,18 +30,28 @@ export class ArrivalTimes {
   private knownSince: Millis
   /** Where `last` comes from. */
   private source: 'file' | 'own-clock' | 'confirmed' = 'file'
+  /** The last arrival by the later of two clocks that disagree. It is stored as confirmed, but a later check can still correct `last`. */
+  private bound: Timestamp | null = null
   private isSaved = true
 
-  /** The times of a file that was found at the monotonic time `mono`. */
-  constructor({ createdAt, modifiedAt }: FileTimes, mono: Millis) {
-    this.first = Math.min(createdAt, modifiedAt)
-    this.last = modifiedAt
-    this.knownSince = mono
+  private constructor(first: Timestamp, last: Timestamp, knownSince: Millis) {
+    this.first = first
+    this.last = last
+    this.knownSince = knownSince
+  }
+
+  /** The times of a log file that has records. Throws DiskError. */
+  static load(disk: Disk, path: string, now: Instant, isCleanStart: boolean): ArrivalTimes {
+    const { createdAt, modifiedAt } = disk.timesOf(path)
+    const { time, isConfirmed } = loadArrival(disk, path, modifiedAt, isCleanStart)
+    const times = new ArrivalTimes(Math.min(createdAt, time), isConfirmed ? time : Math.max(time, now.wall), now.mono)
+    if (!isConfirmed) times.source = 'own-clock'
+    return times
   }
 
   /** For a segment without records, whose first append sets the times. */
   static empty(now: Timestamp): ArrivalTimes {
-    return new ArrivalTimes({ createdAt: now, modifiedAt: now }, Infinity)
+    return new ArrivalTimes(now, now, Infinity)
   }
 
   /** For a segment that replaces these, oldest first. */
@@ -72,6 +83,7 @@ export class ArrivalTimes {
     if (isFirst) this.first = wall
     this.last = isCopy && !isFirst ? Math.max(this.last, wall) : wall
     this.knownSince = mono
+    this.bound = null
     if (!isCopy) this.source = 'own-clock'
     else if (isFirst) this.source = 'confirmed'
     this.isSaved = false
@@ -99,8 +111,17 @@ export class ArrivalTimes {
     this.isSaved = false
   }
 
+  /** The clocks disagree, and none is further ahead of the monotonic clock than `offsetMs`. */
+  boundBy(offsetMs: Millis): void {
+    if (this.source !== 'own-clock' || this.bound !== null) return
+    this.bound = Math.max(this.last, this.knownSince + offsetMs)
+    this.isSaved = false
+  }
+
+  /** Throws DiskError. */
   save(disk: Disk, path: string): void {
-    if (!this.isSaved) disk.setModifiedTime(path, this.last)
+    const confirmed = this.confirmed ?? this.bound
+    if (!this.isSaved) storeArrival(disk, path, { time: confirmed ?? this.last, isConfirmed: confirmed !== null })
     this.isSaved = true
   }
 }

@@ -231,7 +231,15 @@ export class Segment {
    * Loads an existing segment. A missing index file counts as empty and a partial last entry is ignored; the log loader checks the indexes
    * (`indexesAreSane`).
    */
-  static load(files: OpenFiles, disk: Disk, directory: string, baseOffset: Offset, names: ReadonlySet<string>, now: Instant): Segment {
+  static load(
+    files: OpenFiles,
+    disk: Disk,
+    directory: string,
+    baseOffset: Offset,
+    names: ReadonlySet<string>,
+    now: Instant,
+    isCleanStart: boolean,
+  ): Segment {
     const name = segmentName(baseOffset)
     const sizeOf = (suffix: string): number => (names.has(name + suffix) ? disk.sizeOf(`${directory}/${name}${suffix}`) : 0)
     const sizes = {
@@ -245,7 +253,7 @@ export class Segment {
       },
     }
     const path = `${directory}/${name}${segmentSuffix.log}`
-    const arrival = sizes.logBytes === 0 ? ArrivalTimes.empty(now.wall) : new ArrivalTimes(disk.timesOf(path), now.mono)
+    const arrival = sizes.logBytes === 0 ? ArrivalTimes.empty(now.wall) : ArrivalTimes.load(disk, path, now, isCleanStart)
     return new Segment({ files, directory, baseOffset, stage: '' }, sizes, arrival)
   }
 

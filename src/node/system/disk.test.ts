@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
 import { Ballast, ballastFileName } from '../../log/ballast/ballast.ts'
+import { loadArrival, storeArrival } from '../../log/segments/stored-arrival.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { SystemClock } from './clock.ts'
 import { SystemDisk } from './disk.ts'
@@ -35,6 +36,16 @@ test('synchronous and asynchronous reads and writes use the given positions', as
   file.truncate(3)
   assert.equal(file.size(), 3)
   file.close()
+})
+
+test("a file's modification time holds the mark of an arrival", (t) => {
+  const path = join(temporaryDirectory(t), 'f')
+  writeFileSync(path, 'records')
+  for (const isConfirmed of [true, false]) {
+    assert.ok(storeArrival(disk, path, { time: 1_800_000_000_123, isConfirmed }))
+    const { modifiedAt } = disk.timesOf(path)
+    assert.deepEqual(loadArrival(disk, path, modifiedAt, !isConfirmed), { time: 1_800_000_001_000, isConfirmed })
+  }
 })
 
 test('a file without write permission can be opened for reading only', (t) => {

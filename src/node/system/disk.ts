@@ -95,12 +95,12 @@ export class SystemDisk implements Disk {
 
   timesOf(path: string): FileTimes {
     const { birthtimeMs, mtimeMs } = runBlocking('stat', path, () => statSync(path))
-    return { createdAt: Math.round(birthtimeMs > 0 ? birthtimeMs : mtimeMs), modifiedAt: Math.round(mtimeMs) }
+    return { createdAt: Math.round(birthtimeMs > 0 ? birthtimeMs : mtimeMs), modifiedAt: mtimeMs }
   }
 
   setModifiedTime(path: string, time: Timestamp): void {
     try {
-      utimesSync(path, new Date(), new Date(time))
+      utimesSync(path, new Date(), time / 1_000)
     } catch {
       // Only the file's owner may set its times. A failing disk shows in the next read or write.
     }
