@@ -5,6 +5,7 @@ import type { Slots } from '../../base/concurrency/slots.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { ClockSteps } from './clock-steps.ts'
 import type { BucketOwner } from './ownership/bucket-owner.ts'
 import type { PartitionListing } from './partition-listing.ts'
 import type { RemoteArrivals } from './remote-arrivals.ts'
@@ -36,6 +37,7 @@ export interface TieringContext {
   readonly store: ObjectStore
   readonly replicas: Pick<HostedPartitions, 'image' | 'resumeLeader'>
   readonly retention: BrokerContext['retention']
+  readonly clockSteps: ClockSteps
   readonly timing: TieringTiming
   readonly owner: BucketOwner
   readonly counters: TieringCounters

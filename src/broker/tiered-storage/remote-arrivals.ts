@@ -1,8 +1,11 @@
 // When the records of a remote segment arrived. They did so before its upload, whose time is in the listing. The manifest has the exact
 // time if the upload was late, and is read only when that decides whether the segment has expired.
+//
+// As in a local log, a step of the clocks moves every arrival, but not past the time by which this process knew the segment.
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
-import type { Timestamp, Uuid } from '../../base/units.ts'
+import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
+import type { ClockSteps } from './clock-steps.ts'
 import { isDamage, type ListedSegment } from './partition-listing.ts'
 
 /** Later manifests are read in the next retention check, so that the partition's other jobs run. */
@@ -10,16 +13,30 @@ const readsPerCheckMax = 100
 
 export class RemoteArrivals {
   private readonly store: ObjectStore
+  private readonly steps: ClockSteps
+  /** By segment id, in steady time. Empty unless the clocks have stepped. */
+  private knownSince = new Map<Uuid, Millis>()
   /** By segment id. Infinity if the manifest has no time. */
   private stored = new Map<Uuid, Timestamp>()
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, steps: ClockSteps) {
     this.store = store
+    this.steps = steps
+  }
+
+  /** Call it in each retention check, with all segments. */
+  noteListed(segments: readonly ListedSegment[], now: Timestamp): void {
+    const { steadyTime } = this.steps
+    const noted = this.steps.aheadMs(now) > 0 ? segments : []
+    this.knownSince = new Map(noted.map(({ id }) => [id, this.knownSince.get(id) ?? steadyTime]))
   }
 
   /** The time from which retention.ms is measured. It may be too late until `load` has reached the segment. */
-  retentionTimestamp({ id, maxTimestamp, modifiedAt }: ListedSegment): Timestamp {
-    return Math.max(Number(maxTimestamp), Math.min(modifiedAt, this.stored.get(id) ?? Infinity))
+  retentionTimestamp({ id, maxTimestamp, modifiedAt }: ListedSegment, now: Timestamp): Timestamp {
+    const { steadyTime } = this.steps
+    const arrivedAt = Math.min(modifiedAt, this.stored.get(id) ?? Infinity)
+    const knownAt = now - (steadyTime - (this.knownSince.get(id) ?? Infinity))
+    return Math.max(Number(maxTimestamp), Math.min(arrivedAt + this.steps.aheadMs(now), knownAt))
   }
 
   /** Reads manifests, oldest segment first, until a segment has a record from `keptFrom` or later. */

@@ -19,6 +19,7 @@ import type { Rebuild } from '../replicas/fetchers/leader-lookups.ts'
 import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { collectTiering } from './collect-tiering.ts'
+import { ClockSteps } from './clock-steps.ts'
 import { defaultTiming, type TieringContext, TieringCounters, type TieringTiming } from './context.ts'
 import { BucketOwner } from './ownership/bucket-owner.ts'
 import { ownedStore } from './ownership/owned-store.ts'
@@ -72,6 +73,7 @@ export class RemoteLogManager {
     this.reader = new RemoteReader({ store, clock: ports.clock, settings, bufferToSend: (bytes) => ports.disk.bufferToSend(bytes) })
     this.context = {
       retention: broker.retention,
+      clockSteps: new ClockSteps(ports.clock),
       ports,
       owner,
       store,

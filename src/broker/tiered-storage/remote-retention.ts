@@ -14,20 +14,26 @@ const segmentsPerDeletion = 500
 const segmentsPerRetentionCheck = 2_000
 
 export async function raiseLogStart(tiered: TieredReplica): Promise<void> {
+  const { hosted, listing, arrivals, context } = tiered
+  const now = context.ports.clock.wall()
+  context.clockSteps.observe(now)
+  arrivals.noteListed(listing.contents.segments, now)
   if (!mayDelete(tiered)) return
-  const { hosted, listing, context } = tiered
   const { log } = hosted
   const { highWatermark } = hosted.replica
   // An earlier leader may have deleted segments before this replica learned of its log start.
   hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
   const own = segmentLimitsOf(log.config)
   if (own.retentionMs < 0 && own.retentionBytes < 0) return
-  if (own.retentionMs >= 0) await tiered.arrivals.load(oldestSegments(tiered), context.ports.clock.wall() - own.retentionMs)
+  if (own.retentionMs >= 0) await arrivals.load(oldestSegments(tiered), now - context.clockSteps.aheadMs(now) - own.retentionMs)
   // The other replicas are asked only once this one would delete a segment.
   if (!mayDelete(tiered) || retainedStart(tiered, own) <= hosted.log.logStartOffset) return
   const agreed = await context.retention.limitsOf(hosted)
   if (agreed === null || !mayDelete(tiered)) return
-  if (agreed.clusterTime !== null) hosted.log.confirmArrivals(agreed.clusterTime)
+  if (agreed.clusterTime !== null) {
+    hosted.log.confirmArrivals(agreed.clusterTime)
+    context.clockSteps.observe(agreed.clusterTime)
+  }
   const start = retainedStart(tiered, agreed, agreed.now)
   if (start <= hosted.log.logStartOffset) return
   hosted.moveLogStart(start)
@@ -49,13 +55,13 @@ function oldestSegments({ hosted: { log }, listing }: TieredReplica): ListedSegm
   return contents.segments.filter((it) => ids.has(it.id))
 }
 
-function remoteExtents(tiered: TieredReplica): Extent[] {
+function remoteExtents(tiered: TieredReplica, now: Timestamp): Extent[] {
   const {
     hosted: { log },
     listing,
     arrivals,
   } = tiered
-  const times = new Map(oldestSegments(tiered).map((it) => [it.id, arrivals.retentionTimestamp(it)]))
+  const times = new Map(oldestSegments(tiered).map((it) => [it.id, arrivals.retentionTimestamp(it, now)]))
   const { chain } = listing
   const remoteOnly = firstEndingAfter(chain, log.localLogStartOffset)
   const oldest = chain.slice(0, Math.min(remoteOnly + 1, segmentsPerRetentionCheck)).map(({ segment, endOffset }) => ({
@@ -77,7 +83,7 @@ function remoteExtents(tiered: TieredReplica): Extent[] {
 
 function extentsOf(tiered: TieredReplica, now: Timestamp): Extent[] {
   const { log } = tiered.hosted
-  const remote = remoteExtents(tiered)
+  const remote = remoteExtents(tiered, now)
   const closed = log.closedSegments(now)
   const sizeBytes = closed.reduce((rest, it) => rest - it.sizeBytes, log.sizeBytes)
   return [...remote, ...closed, { baseOffset: log.activeBaseOffset, endOffset: Infinity, sizeBytes, retentionTimestamp: Infinity }]

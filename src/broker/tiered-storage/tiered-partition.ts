@@ -75,7 +75,7 @@ export class TieredPartition implements TieredReplica {
   /** `isCurrent` returns whether the broker still hosts the replica with this folder. */
   constructor(context: TieringContext, hosted: HostedPartition, folder: string, isCurrent: () => boolean) {
     this.context = context
-    this.arrivals = new RemoteArrivals(context.store)
+    this.arrivals = new RemoteArrivals(context.store, context.clockSteps)
     this.hosted = hosted
     this.isCurrent = isCurrent
     this.listing = new PartitionListing(context.store, folder, () => hosted.log)
