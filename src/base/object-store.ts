@@ -123,11 +123,16 @@ export class StoreError extends Error {
 export async function* pagesOf(
   store: ObjectStore,
   prefix: string,
-  { after }: { after?: string | undefined } = {},
+  { after, isShallow = false }: { after?: string | undefined; isShallow?: boolean } = {},
 ): AsyncGenerator<ObjectPage['objects']> {
   do {
-    const page = await store.list(prefix, { after })
+    const page = await store.list(prefix, { after, isShallow })
     yield page.objects
     after = page.next ?? undefined
   } while (after !== undefined)
+}
+
+/** All keys below a prefix. A server may end a page early, so even a few keys can need several. */
+export async function keysOf(store: ObjectStore, prefix: string, options: { readonly isShallow?: boolean } = {}): Promise<string[]> {
+  return (await Array.fromAsync(pagesOf(store, prefix, options))).flat().map((it) => it.key)
 }

@@ -1,4 +1,4 @@
-import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
+import { keysOf, type ObjectStore, StoreError } from '../../../base/object-store.ts'
 import { type Millis, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
 import {
@@ -180,7 +180,7 @@ export class TopicObjectWriter {
     }
     const known = this.stored.get(folder)
     if (known !== undefined) return known
-    const versionKeys = (await this.store.list(topicVersionsFolder(folder))).objects.map((it) => it.key)
+    const versionKeys = await keysOf(this.store, topicVersionsFolder(folder))
     const latest = await this.load(topicObjectKey(folder))
     const object = await newestTopicObject(latest, versionKeys, (key) => this.load(key))
     return { object, isCurrent: object === latest, versionKeys, unconfirmed: new Map() }

@@ -1,6 +1,6 @@
 import { chunked } from '../../../base/grouped.ts'
 import { limiterPerKind } from '../../../base/log-rate-limiter.ts'
-import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
+import { keysOf, type ObjectStore, StoreError } from '../../../base/object-store.ts'
 import { type Millis, NEVER, type Uuid } from '../../../base/units.ts'
 import { remoteDeletionsOf, tieredTopics } from '../../../metadata/tiered-topics.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
@@ -113,9 +113,9 @@ export class TopicTasks {
   private async warnAboutOtherClusters(): Promise<Millis> {
     const { ports, identity } = this.context
     const { url } = this.store
-    const page = this.isResponsible ? await this.attempt('list', url, this.store.list('', { isShallow: true })) : null
-    if (page === null) return this.intervalMs
-    const others = page.objects.map((it) => it.key).filter((key) => clusterFolder.test(key) && key !== `${identity.clusterId}/`)
+    const keys = this.isResponsible ? await this.attempt('list', url, keysOf(this.store, '', { isShallow: true })) : null
+    if (keys === null) return this.intervalMs
+    const others = keys.filter((key) => clusterFolder.test(key) && key !== `${identity.clusterId}/`)
     if (others.length > 0) {
       const message =
         `${url} also has ${others.length} other folder(s), probably of other clusters: ${others.slice(0, namedClustersMax).join(', ')}. ` +
