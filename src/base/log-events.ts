@@ -102,7 +102,7 @@ export const logEvents = {
     'metadata-conflict':
       'The metadata lacks changes that a broker has acted on, and the broker is blocked. Run `odradek health` for the remedy.',
     'metadata-conflict-ended': 'A blocked broker resumes.',
-    'metadata-position-failed': 'The file that records the last applied metadata cannot be read or written. Check the disk.',
+    'metadata-position-failed': 'The file that records the last applied metadata cannot be written. Check the disk.',
     'settings-copy-failed': "The broker's copy of the topics' settings cannot be read or written. Check the disk.",
     'settings-restored': 'After a loss of metadata, the broker has returned its copy of the settings. The controller logs each change.',
     'settings-not-restored': 'The controller has not restored the settings that the metadata lost. The message gives the reason.',

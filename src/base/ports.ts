@@ -131,7 +131,13 @@ export function isOutOfSpace(error: unknown): error is DiskError & { readonly co
   return error instanceof DiskError && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
 }
 
-const deadCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENODEV'])
+/** The file is missing or has an unreadable sector. Only these errors justify rebuilding a file: others say nothing about its content. */
+export function isLost(error: unknown): boolean {
+  return error instanceof DiskError && (error.code === 'ENOENT' || error.code === 'EIO')
+}
+
+/** ESTALE is a lost NFS export, and ENOTCONN a FUSE daemon that has exited. ext4 and XFS report corruption with EUCLEAN and EBADMSG. */
+const deadCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENODEV', 'ESTALE', 'ENOTCONN', 'EUCLEAN', 'EBADMSG'])
 
 /** The error means that the disk has failed. */
 export function isDeadDisk(error: unknown): error is DiskError {
@@ -176,6 +182,7 @@ export interface FileTimes {
 export interface Disk {
   readonly descriptors: Descriptors
   open(path: string, options: OpenOptions): File
+  /** False only if the path does not exist. A failed lookup throws, as in `isDirectory`. */
   exists(path: string): boolean
   /** The sorted names in a directory. Throws ENOENT if it does not exist. */
   list(path: string): readonly string[]

@@ -26,6 +26,43 @@ describe('disk failures', () => {
     assert.equal((await world.open()).logEndOffset, 21)
   })
 
+  test('a failed lookup of the directory fails the opening, and keeps the records', async () => {
+    const world = new LogWorld()
+    ;(await world.open()).appendAsLeader(buildTestBatch(), 1, 0)
+    world.disk.kill()
+    world.disk.callFault = (call) => (call === 'exists' ? 'EIO' : null)
+    await assert.rejects(world.open(), { code: 'EIO' })
+    world.disk.callFault = () => null
+    assert.equal((await world.open()).logEndOffset, 1)
+  })
+
+  test('a log that is taken for a new one does not write to a segment with bytes', async (t) => {
+    const world = new LogWorld()
+    const log = await world.open()
+    log.appendAsLeader(buildTestBatch({ records: 3 }), 1, 0)
+    const content = await readAll(log)
+    world.disk.kill()
+    const exists = t.mock.method(world.disk, 'exists', () => false)
+    await assert.rejects(async () => (await world.open()).appendAsLeader(buildTestBatch(), 1, 0), { code: 'EEXIST' })
+    exists.mock.restore()
+    world.disk.kill()
+    assert.deepEqual(await readAll(await world.open()), content)
+  })
+
+  test('a producer snapshot stays if its read fails for a reason other than its content', async () => {
+    const world = new LogWorld()
+    const log = await world.open()
+    log.appendAsLeader(buildTestBatch({ producerId: 7 }), 1, 0)
+    log.roll(world.clock.wall())
+    await log.flush()
+    world.recoveryPoint = log.recoveryPoint
+    world.disk.kill()
+    const snapshots = () => world.disk.list(log.directory).filter((it) => it.endsWith('.snapshot'))
+    world.disk.readFault = (path) => (path.endsWith('.snapshot') ? 'ENOMEM' : null)
+    await assert.rejects(world.open(), { code: 'ENOMEM' })
+    assert.equal(snapshots().length, 1)
+  })
+
   test('a write that cannot be rolled back fails the log, and is reported once', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)

@@ -413,12 +413,33 @@ export class LogDirectory {
   }
 
   /**
-   * Takes the directory offline if it has disappeared. Open files keep working after a disk is removed or unmounted, so no I/O error would
+   * Takes the directory offline if it has disappeared, or if the lookup fails. Open files keep working after a disk is removed or unmounted, so no I/O error would
    * show it.
    */
   checkPresence(): void {
     const path = this.identityPath
-    if (this.failure === null && !this.ports.disk.exists(path)) this.goOffline(new DiskError('ENOENT', path, 'find'))
+    try {
+      if (this.failure === null && !this.ports.disk.exists(path)) this.goOffline(new DiskError('ENOENT', path, 'find'))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.goOffline(error)
+    }
+  }
+
+  /**
+   * Reads a file whose absence would let the broker skip a safety check. Null if it is missing, or if the directory is offline. A failed read
+   * takes the directory offline, so that its logs are not served without that check.
+   */
+  readSmall(name: string): Buffer | null {
+    const { disk } = this.ports
+    const path = `${this.path}/${name}`
+    try {
+      return this.failure === null && disk.exists(path) ? disk.descriptors.waitingIfShort(() => disk.readSmall(path)) : null
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.goOffline(error)
+      return null
+    }
   }
 
   /** Frees the journal's space in the background. Call this after setting `isFull`. */

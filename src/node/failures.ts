@@ -2,6 +2,7 @@ import { DiskError, NetworkError } from '../base/ports.ts'
 import { TlsSettingError } from '../base/tls-settings.ts'
 import { type ExitCode, exitCodes, StartProblem } from './exit-codes.ts'
 import { portInUseAdvice } from './port-advice.ts'
+import { systemErrorText } from './system/file-errors.ts'
 
 /** The reason that a node failed, in a form that can be sent between threads. */
 export interface Failure {
@@ -31,6 +32,8 @@ export function failureOf(error: unknown): Failure {
     return { exitCode: exitCodes.directory, message: error.message }
   if (error instanceof NetworkError) return { exitCode: exitCodes.port, message: networkAdvice(error) }
   if (error instanceof DiskError) return { exitCode: exitCodes.directory, message: diskAdvice(error) }
+  const systemError = systemErrorText(error)
+  if (systemError !== null) return { exitCode: exitCodes.failed, message: `${systemError}.` }
   // These errors are not bugs, and a stack trace would bury their message.
   if (error instanceof Error && selfExplanatoryErrors.has(error.name)) return { exitCode: exitCodes.failed, message: error.message }
   return { exitCode: exitCodes.failed, message: error instanceof Error ? (error.stack ?? error.message) : String(error) }
@@ -70,6 +73,8 @@ function diskAdvice(error: DiskError): string {
       return `${error.path} is locked by another process. Stop that process, or change this node's log.dirs.`
     case 'ENOSPC':
       return `The disk that holds ${error.path} is full. Free disk space and restart the node. No acknowledged data was lost.`
+    case 'EDQUOT':
+      return `The disk quota for ${error.path} is used up. Free disk space or raise the quota, and restart the node. No acknowledged data was lost.`
     case 'EACCES':
     case 'EPERM':
       return `This user cannot write to ${error.path} (${error.code}). Fix its permissions (if root formatted the directory, with chown -R), or change 'log.dirs'.`

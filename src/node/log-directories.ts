@@ -92,6 +92,11 @@ export function isOnDeadDisk(disk: Disk, directory: string): boolean {
   }
 }
 
+/** `log.dirs` without those on failed disks, which the broker reports and does without. The metadata log directory is never left out. */
+export function workingLogDirs(disk: Disk, config: Pick<ServerConfig, 'logDirs' | 'metadataLogDir'>): readonly string[] {
+  return config.logDirs.filter((it) => it === config.metadataLogDir || !isOnDeadDisk(disk, it))
+}
+
 function notFormatted(directory: string, propertiesPath: string): string {
   return (
     `${directory} is not formatted. Prepare it with: odradek storage format --cluster-id <id> --config ${shellQuoted(propertiesPath)} --ignore-formatted ` +

@@ -3,6 +3,7 @@ import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Offset } from '../base/units.ts'
 import { batchHeaders } from '../protocol/records/batch-header.ts'
+import { failOneCall, stopFailingCalls } from './call-faults.ts'
 import { LogWorld, buildTestBatch, readAll } from './log-world.ts'
 import { type AppendOutcome, CorruptLogError } from '../log/outcomes.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -144,26 +145,30 @@ function appendOrDie(log: PartitionLog, model: Model, bytes: Buffer, records: nu
 
 async function workUntilCrash(world: LogWorld, log: PartitionLog, model: Model, prng: Prng): Promise<void> {
   world.disk.crashAfter(world.disk.changes + prng.between(1, 250))
+  if (prng.chance(0.3)) failOneCall(world.disk, prng, 0.01)
   try {
     for (let i = 0; i < 250; i++) await work(world, log, model, prng)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    return
   }
+  stopFailingCalls(world.disk)
 }
 
-/** Reopens the log, with up to three further crashes during recovery. */
+/** Reopens the log, with up to three further crashes or failed disk calls during recovery. */
 async function recover(world: LogWorld, prng: Prng, powerCut: boolean): Promise<PartitionLog> {
   for (let tries = 0; ; tries++) {
     if (powerCut) world.disk.crash(prng)
     else world.disk.kill()
-    if (tries < 3) world.disk.crashAfter(world.disk.changes + prng.between(1, 30))
+    if (tries < 3 && prng.chance(0.7)) world.disk.crashAfter(world.disk.changes + prng.between(1, 30))
+    if (tries < 3 && prng.chance(0.5)) failOneCall(world.disk, prng, 0.1)
     try {
       const log = await world.open()
       world.disk.crashAfter(Infinity)
       return log
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
+    } finally {
+      stopFailingCalls(world.disk)
     }
   }
 }
@@ -211,7 +216,7 @@ async function checkLookups(log: PartitionLog, content: Buffer): Promise<void> {
 }
 
 /**
- * Runs random operations on a log until a power loss or a process crash at a random disk change, possibly followed by crashes during
+ * Runs random operations on a log until a power loss, a process crash or a failed disk call, possibly followed by more of them during
  * recovery. @throws unless the recovered log is a prefix of the appended batches and includes all flushed ones
  */
 export async function simulateLogCrash(seed: number): Promise<void> {

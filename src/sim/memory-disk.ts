@@ -1,3 +1,4 @@
+import { injectedError } from './disk-errors.ts'
 import { bufferToSend, watchSent } from './sent-memory.ts'
 import { assert } from '../base/assert.ts'
 import type { Disk, File, FileTimes } from '../base/ports.ts'
@@ -9,6 +10,9 @@ import { MemoryDirectory, type Node } from './memory-directory.ts'
 import { MemoryFile, sectorBytes } from './memory-file.ts'
 
 export type DiskAction = 'create' | 'write' | 'truncate' | 'sync' | 'rename' | 'remove' | 'mkdir'
+
+/** The operations of `Disk` and `File` that make a system call on the disk. */
+export type DiskCall = Exclude<keyof Disk, 'descriptors' | 'bootId' | 'bufferToSend' | 'watchSent'> | `file.${Exclude<keyof File, 'path'>}`
 
 export type Misdirection = 'nowhere' | { readonly path: string; readonly position: number }
 
@@ -35,6 +39,8 @@ export interface MemoryDiskOptions {
 export class MemoryDisk implements Disk {
   spaceBytes: number
   fault: (action: DiskAction, path: string) => string | null
+  /** Called before every operation, lookups included. A returned error code fails it. `descriptorFault` injects a lack of descriptors. */
+  callFault: (call: DiskCall, path: string) => string | null = () => null
   /** Called before every file read. A returned error code fails the read. */
   readFault: (path: string) => string | null = () => null
   /**
@@ -124,7 +130,7 @@ export class MemoryDisk implements Disk {
   }
 
   open(path: string, options: { readonly create: boolean }): File {
-    this.count('open')
+    this.begin('open', path)
     this.needDescriptors(path)
     const [directory, name] = this.parent(path)
     let node = directory.entries.get(name)
@@ -141,47 +147,47 @@ export class MemoryDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    this.count('exists')
+    this.begin('exists', path)
     return this.find(path) !== undefined
   }
 
   list(path: string): readonly string[] {
-    this.count('list')
+    this.begin('list', path)
     this.needDescriptors(path)
     return [...this.directory(path).entries.keys()].sort()
   }
 
   isDirectory(path: string): boolean {
-    this.count('isDirectory')
+    this.begin('isDirectory', path)
     return this.find(path) instanceof MemoryDirectory
   }
 
   sizeOf(path: string): number {
-    this.count('sizeOf')
+    this.begin('sizeOf', path)
     const node = this.find(path)
-    if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', path, 'stat')
+    if (!(node instanceof MemoryFile)) throw this.notAFile(path, 'stat')
     return node.size
   }
 
   timesOf(path: string): FileTimes {
-    this.count('timesOf')
+    this.begin('timesOf', path)
     const node = this.fileAt(path)
-    if (node === undefined) throw new DiskError('ENOENT', path, 'stat')
+    if (node === undefined) throw this.notAFile(path, 'stat')
     return { createdAt: node.createdAt, modifiedAt: node.modifiedAt }
   }
 
   setModifiedTime(path: string, time: Timestamp): void {
     this.count('setModifiedTime')
     const node = this.fileAt(path)
-    if (node !== undefined && this.changes < this.crashAt) node.modifiedAt = time
+    if (node !== undefined && this.changes < this.crashAt && this.callFault('setModifiedTime', path) === null) node.modifiedAt = time
   }
 
   makeDirectory(path: string): void {
-    this.count('makeDirectory')
+    this.begin('makeDirectory', path)
     let directory = this.root
     for (const name of segments(path)) {
       const found = directory.entries.get(name)
-      if (found instanceof MemoryFile) throw new DiskError('ENOTDIR', path, 'mkdir')
+      if (found instanceof MemoryFile) throw new DiskError(found === this.find(path) ? 'EEXIST' : 'ENOTDIR', path, 'mkdir')
       if (found === undefined) this.beforeChange('mkdir', path)
       const child = found ?? new MemoryDirectory()
       if (found === undefined) directory.change((entries) => entries.set(name, child))
@@ -193,12 +199,14 @@ export class MemoryDisk implements Disk {
   restrictAccess(): void {}
 
   rename(from: string, to: string): void {
-    this.count('rename')
+    this.begin('rename', from)
     const [directory, oldName] = this.parent(from)
     const [target, newName] = this.parent(to)
     assert(directory === target, 'the simulated disk renames within one directory')
     const node = directory.entries.get(oldName)
     if (node === undefined) throw new DiskError('ENOENT', from, 'rename')
+    const refusal = renameRefusal(node, directory.entries.get(newName))
+    if (refusal !== null) throw new DiskError(refusal, from, 'rename')
     this.beforeChange('rename', from)
     directory.change((entries) => {
       entries.delete(oldName)
@@ -207,44 +215,53 @@ export class MemoryDisk implements Disk {
   }
 
   link(from: string, to: string): void {
-    this.count('link')
+    this.begin('link', from)
     const node = this.find(from)
-    if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', from, 'link')
+    if (!(node instanceof MemoryFile)) throw this.notAFile(from, 'link')
     const [directory, name] = this.parent(to)
+    if (directory.entries.has(name)) throw new DiskError('EEXIST', from, 'link')
     this.beforeChange('create', to)
     directory.change((entries) => entries.set(name, node))
   }
 
   remove(path: string): void {
+    this.maybeFail('remove', path)
+    if (this.find(path) instanceof MemoryDirectory) throw new DiskError('EISDIR', path, 'remove')
+    this.unlink(path)
+  }
+
+  removeTree(path: string): void {
+    this.maybeFail('removeTree', path)
+    this.unlink(path)
+  }
+
+  async discardTree(path: string): Promise<void> {
+    this.maybeFail('discardTree', path)
+    this.unlink(path)
+    await this.completion()
+  }
+
+  private unlink(path: string): void {
     this.count('remove')
+    if (this.find(path) === undefined) return
     const [directory, name] = this.parent(path)
-    if (!directory.entries.has(name)) return
     this.beforeChange('remove', path)
     directory.change((entries) => entries.delete(name))
   }
 
-  removeTree(path: string): void {
-    this.remove(path)
-  }
-
-  async discardTree(path: string): Promise<void> {
-    this.remove(path)
-    await this.completion()
-  }
-
   readSmall(path: string): Buffer {
-    this.count('readSmall')
+    this.begin('readSmall', path)
     this.needDescriptors(path)
     const node = this.find(path)
-    if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', path, 'read')
-    const code = this.readFault(path)
-    if (code !== null) throw new DiskError(code, path, 'read')
+    if (!(node instanceof MemoryFile)) throw this.notAFile(path, 'read')
+    failWith(this.readFault(path), path, 'read')
     const content = Buffer.alloc(node.size)
     node.read(0, content)
     return content
   }
 
   async replaceSmall(path: string, content: Buffer | string): Promise<void> {
+    this.maybeFail('replaceSmall', path)
     const { slowSyncs } = this
     this.slowSyncs = null
     try {
@@ -257,6 +274,7 @@ export class MemoryDisk implements Disk {
   }
 
   replaceSmallSync(path: string, content: Buffer | string): void {
+    this.maybeFail('replaceSmallSync', path)
     const temporary = `${path}.tmp`
     const file = this.descriptors.waitingIfShort(() => this.open(temporary, { create: true }))
     try {
@@ -271,6 +289,7 @@ export class MemoryDisk implements Disk {
   }
 
   syncDirectoryNow(path: string): void {
+    failWith(this.callFault('syncDirectoryNow', path), path, 'sync')
     this.beforeChange('sync', path)
     const directory = this.directory(path)
     if (!this.ignoresSync(path)) directory.sync()
@@ -282,6 +301,7 @@ export class MemoryDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
+    failWith(this.callFault('syncDirectory', path), path, 'sync')
     if (!this.syncsLate && this.slowSyncs === null) {
       this.syncDirectoryNow(path)
       return this.completion()
@@ -293,7 +313,8 @@ export class MemoryDisk implements Disk {
     if (this.generation === generation && !this.ignoresSync(path)) complete()
   }
 
-  space(): { readonly free: number; readonly total: number } {
+  space(path = ''): { readonly free: number; readonly total: number } {
+    this.maybeFail('space', path)
     return { free: this.spaceBytes - this.usedBytes(this.root), total: this.spaceBytes }
   }
 
@@ -315,6 +336,7 @@ export class MemoryDisk implements Disk {
   }
 
   lock(path: string): { release(): void } {
+    this.maybeFail('lock', path)
     if (this.locks.has(path)) throw new DiskError('EAGAIN', path, 'lock')
     this.locks.add(path)
     return { release: () => void this.locks.delete(path) }
@@ -322,6 +344,7 @@ export class MemoryDisk implements Disk {
 
   /** Each file has its own number, as with an inode. */
   stampOf(path: string): string {
+    if (this.callFault('stampOf', path) !== null) return ''
     const node = this.find(path)
     if (node !== undefined && !this.stamps.has(node)) this.stamps.set(node, `${this.stamps.size}@`)
     return node === undefined ? '' : (this.stamps.get(node) ?? '')
@@ -360,8 +383,7 @@ export class MemoryDisk implements Disk {
     const { hasWaited } = this
     this.hasWaited = false
     if (hasWaited) return
-    const code = this.openFiles + count > this.openFilesMax ? 'EMFILE' : this.descriptorFault(path)
-    if (code !== null) throw new DiskError(code, path, 'open')
+    failWith(this.openFiles + count > this.openFilesMax ? 'EMFILE' : this.descriptorFault(path), path, 'open')
   }
 
   private handle(path: string, node: MemoryFile): File {
@@ -371,69 +393,78 @@ export class MemoryDisk implements Disk {
       this.count('file')
       if (closed || this.generation !== opened) throw new DiskError('EBADF', path, 'use')
     }
-    const write = (position: number, buffers: readonly Buffer[]): void => {
+    const write = (call: DiskCall, position: number, buffers: readonly Buffer[]): void => {
       check()
+      this.maybeFail(call, path)
       const content = Buffer.concat(buffers)
       this.tear(node, position, content)
       this.beforeChange('write', path, sectorsOf(position, content.length))
       node.onWritten(this.wallTime())
       this.writeWithinSpace(path, node, position, content)
     }
-    const read = (position: number, into: Buffer): number => {
+    const read = (call: DiskCall, position: number, into: Buffer): number => {
       check()
+      this.maybeFail(call, path)
       this.failAfterCrash(path)
-      const code = this.readFault(path)
-      if (code !== null) throw new DiskError(code, path, 'read')
+      failWith(this.readFault(path), path, 'read')
       return node.read(position, into)
     }
-    const beforeSync = (): void => {
+    const beforeSync = (call: DiskCall): void => {
       check()
-      const code = this.faultOfChange('sync', path)
+      const code = this.callFault(call, path) ?? this.faultOfChange('sync', path)
       if (code === null) return
-      const error = new DiskError(code, path, 'sync')
+      const error = injectedError(code, path, 'sync')
       // Without a descriptor, no write-back has begun.
       if (!isOutOfFiles(error)) node.failSync()
       throw error
     }
-    const syncNow = (): void => {
-      beforeSync()
+    const syncNow = (call: DiskCall): void => {
+      beforeSync(call)
       if (!this.ignoresSync(path)) node.sync()
       this.slowSyncs?.block(path)
     }
     return {
       path,
-      size: () => node.size,
-      write,
+      size: () => {
+        this.maybeFail('file.size', path)
+        return node.size
+      },
+      write: (position, buffers) => write('file.write', position, buffers),
       writeAsync: async (position, buffers) => {
-        write(position, buffers)
+        write('file.writeAsync', position, buffers)
         await this.completion()
       },
-      read,
+      read: (position, into) => read('file.read', position, into),
       readAsync: async (position, into) => {
-        const count = read(position, into)
+        const count = read('file.readAsync', position, into)
         await this.completion()
         return count
       },
       truncate: (size) => {
         check()
+        this.maybeFail('file.truncate', path)
         this.beforeChange('truncate', path)
         node.onWritten(this.wallTime())
         node.truncate(size)
       },
       sync: async () => {
         if (!this.syncsLate && this.slowSyncs === null) {
-          syncNow()
+          syncNow('file.sync')
           return this.completion()
         }
-        beforeSync()
+        beforeSync('file.sync')
         const complete = node.beginSync()
         await this.syncCompletion(path)
         if (this.generation === opened && !this.ignoresSync(path)) complete()
       },
-      syncNow,
+      syncNow: () => syncNow('file.syncNow'),
       close: () => {
-        if (!closed && this.generation === opened) this.openFiles -= 1
+        const isOpen = !closed && this.generation === opened
         closed = true
+        if (!isOpen) return
+        this.openFiles -= 1
+        // As on Linux, a failed close still frees the descriptor.
+        this.maybeFail('file.close', path)
       },
     }
   }
@@ -463,8 +494,7 @@ export class MemoryDisk implements Disk {
   }
 
   private beforeChange(action: DiskAction, path: string, sectors = 1): void {
-    const code = this.faultOfChange(action, path, sectors)
-    if (code !== null) throw new DiskError(code, path, action)
+    failWith(this.faultOfChange(action, path, sectors), path, action)
   }
 
   private faultOfChange(action: DiskAction, path: string, sectors = 1): string | null {
@@ -476,6 +506,26 @@ export class MemoryDisk implements Disk {
 
   private failAfterCrash(path: string): void {
     if (this.changes >= this.crashAt) throw new DiskError('EIO', path, 'use after the crash of')
+  }
+
+  private begin(call: DiskCall, path: string): void {
+    this.count(call)
+    this.maybeFail(call, path)
+  }
+
+  private maybeFail(call: DiskCall, path: string): void {
+    failWith(this.callFault(call, path), path, call)
+  }
+
+  /** The error for a path that should name a file, and does not. */
+  private notAFile(path: string, action: string): DiskError {
+    return new DiskError(this.find(path) === undefined ? this.missingCode(path) : 'EISDIR', path, action)
+  }
+
+  private missingCode(path: string): 'ENOENT' | 'ENOTDIR' {
+    const parent = this.find(parentPath(path))
+    if (parent === undefined) return this.missingCode(parentPath(path))
+    return parent instanceof MemoryFile ? 'ENOTDIR' : 'ENOENT'
   }
 
   private count(call: string): void {
@@ -499,7 +549,7 @@ export class MemoryDisk implements Disk {
 
   private directory(path: string): MemoryDirectory {
     const node = this.find(path)
-    if (node === undefined) throw new DiskError('ENOENT', path, 'list')
+    if (node === undefined) throw new DiskError(this.missingCode(path), path, 'list')
     if (node instanceof MemoryFile) throw new DiskError('ENOTDIR', path, 'list')
     return node
   }
@@ -509,6 +559,17 @@ export class MemoryDisk implements Disk {
     if (name === undefined) throw new DiskError('EINVAL', path, 'open')
     return [this.directory(parentPath(path)), name]
   }
+}
+
+function failWith(code: string | null, path: string, action: string): void {
+  if (code !== null) throw injectedError(code, path, action)
+}
+
+function renameRefusal(source: Node, target: Node | undefined): string | null {
+  if (target === undefined || target === source) return null
+  if (target instanceof MemoryFile) return source instanceof MemoryFile ? null : 'ENOTDIR'
+  if (source instanceof MemoryFile) return 'EISDIR'
+  return target.entries.size > 0 ? 'ENOTEMPTY' : null
 }
 
 function sectorsOf(position: number, bytes: number): number {

@@ -40,17 +40,11 @@ export class PositionFile {
 
   /** Null if the file is missing or corrupt, or if the directory has no logs that other metadata could harm. */
   read(): TimelinePosition | null {
-    const { disk } = this.ports
-    const { failure, logs, closed, corrupt } = this.directory
-    if (failure !== null || logs.size + closed.size + corrupt.size === 0) return null
-    try {
-      const text = disk.descriptors.waitingIfShort(() => (disk.exists(this.path) ? disk.readSmall(this.path).toString() : ''))
-      const position = parsePosition(text.split('\n')[0] ?? '')
-      return position !== null && contentOf(position) === text ? position : null
-    } catch (error) {
-      this.onFailed(error)
-      return null
-    }
+    const { logs, closed, corrupt } = this.directory
+    if (logs.size + closed.size + corrupt.size === 0) return null
+    const text = this.directory.readSmall(positionFileName)?.toString() ?? ''
+    const position = parsePosition(text.split('\n')[0] ?? '')
+    return position !== null && contentOf(position) === text ? position : null
   }
 
   write(position: TimelinePosition): void {
@@ -101,7 +95,7 @@ export class PositionFile {
   private onFailed(error: unknown): void {
     if (!(error instanceof DiskError)) throw error
     if (!this.warnings.admit(this.ports.clock.mono())) return
-    const message = `Cannot access ${this.path}: ${error.message}. After a restart, this broker may not notice that recent metadata is lost.`
+    const message = `Cannot write ${this.path}: ${error.message}. After a restart, this broker may not notice that recent metadata is lost.`
     this.ports.log.write('warn', 'metadata-position-failed', message)
   }
 }

@@ -3,6 +3,8 @@ import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { writeSmall } from '../../log/small-file.ts'
 
+const fileName = '.odradek_registered'
+
 /**
  * Holds the epoch of a registration that the broker has not acted on yet, in one log directory.
  *
@@ -21,37 +23,35 @@ export class RegistrationMarker {
   constructor(ports: Pick<Ports, 'disk' | 'log'>, directory: LogDirectory) {
     this.ports = ports
     this.directory = directory
-    this.path = `${directory.path}/.odradek_registered`
+    this.path = `${directory.path}/${fileName}`
   }
 
   /** NO_OFFSET if the file is missing or torn. */
   read(): Offset {
-    const { disk } = this.ports
-    const text = this.access(() => (disk.exists(this.path) ? disk.readSmall(this.path).toString() : '')) ?? ''
+    const text = this.directory.readSmall(fileName)?.toString() ?? ''
     return /^\d{1,16}\n$/.test(text) ? Number(text) : NO_OFFSET
   }
 
   write(brokerEpoch: Offset): void {
     this.writtenEpoch = brokerEpoch
-    this.access(() => writeSmall(this.ports.disk, this.path, `${brokerEpoch}\n`))
+    this.change(() => writeSmall(this.ports.disk, this.path, `${brokerEpoch}\n`))
   }
 
   /** Removes the marker once the broker acts on its registration, also if the position could not be written. */
   onActedOn(offset: Offset): void {
     if (this.writtenEpoch === null || offset < this.writtenEpoch) return
     this.writtenEpoch = null
-    this.access(() => this.ports.disk.remove(this.path))
+    this.change(() => this.ports.disk.remove(this.path))
   }
 
-  /** Null if the directory is offline, or if the operation fails. */
-  private access<T>(operation: () => T): T | null {
-    if (this.directory.failure !== null) return null
+  /** Does nothing if the directory is offline. */
+  private change(operation: () => void): void {
+    if (this.directory.failure !== null) return
     try {
-      return this.ports.disk.descriptors.waitingIfShort(operation)
+      this.ports.disk.descriptors.waitingIfShort(operation)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.ports.log.write('warn', 'running-mark-unwritten', `Cannot access ${this.path}: ${error.message}`)
-      return null
+      this.ports.log.write('warn', 'running-mark-unwritten', `Cannot write ${this.path}: ${error.message}`)
     }
   }
 }

@@ -8,6 +8,7 @@ import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { DirectoryProblem } from '../../log/directory/directory-problem.ts'
+import { positionFileName } from '../lifecycle/position-file.ts'
 
 const limit = { timeoutMs: requestMs }
 const partitions = 4
@@ -73,6 +74,33 @@ test('a broker starts without a directory that fails to open, and does not re-cr
     if (inB.includes(at)) assert.equal(disk.exists(`/data/a/t-${at}`), false)
   }
 })
+
+test('a failed lookup takes a directory offline, and the other one keeps serving', async () => {
+  const world = await twoDirectories(5)
+  const { disk } = world.node(1)
+  const inB = [0, 1, 2, 3].map((at) => disk.exists(`/data/b/t-${at}`))
+  disk.callFault = (call, path) => (call === 'exists' && path.startsWith('/data/b') ? 'ESTALE' : null)
+  await world.until(() => inB.every((isInB, at) => world.partition('t', at)?.isr.includes(1) === !isInB), 30_000)
+  assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*ESTALE/)
+})
+
+for (const name of [positionFileName, '.odradek_registered', '.odradek_start', 'log-start-offset-checkpoint']) {
+  test(`a directory whose ${name} cannot be looked up is offline until the next start`, async () => {
+    const world = await twoDirectories(5)
+    const { disk } = world.node(1)
+    const inB = [0, 1, 2, 3].map((at) => disk.exists(`/data/b/t-${at}`))
+    const isInSync = (at: number): boolean => world.partition('t', at)?.isr.includes(1) === true
+    world.kill(1)
+    disk.callFault = (call, path) => (call === 'exists' && path === `/data/b/${name}` ? 'EIO' : null)
+    world.start(1)
+    await world.until(() => world.node(1).incarnation?.started === true, 20_000)
+    await world.until(() => inB.every((isInB, at) => isInSync(at) === !isInB), 30_000)
+    world.kill(1)
+    disk.callFault = () => null
+    world.start(1)
+    await world.until(() => inB.every((_, at) => isInSync(at)), 30_000)
+  })
+}
 
 test('a log that cannot open on a full disk is not re-created in another directory, even if the metadata assigns it none', async () => {
   const world = new ClusterWorld(1, 7, { 'log.dirs': '/data/a,/data/b', 'log.index.interval.bytes': '0' })

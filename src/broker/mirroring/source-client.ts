@@ -1,4 +1,5 @@
 import { addressOf } from '../../base/address.ts'
+import { DiskError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, plaintext } from '../../config/client-security.ts'
 import { parseHostPort } from '../../config/listeners.ts'
@@ -32,7 +33,11 @@ async function securityOf({ ports, config, options }: Deps, name: string, bootst
   if (config.mirrorCredentialsDir === null) throw refusal('odradek.mirror.credentials.dir is not set')
   if (options.readClientProperties === undefined) throw refusal('an embedded broker reads no credential files')
   const path = `${config.mirrorCredentialsDir}/${name}.properties`
-  if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
+  try {
+    if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
+  } catch (error) {
+    throw error instanceof DiskError ? refusal(`${path} is unreadable (${error.code})`) : error
+  }
   const { security, bootstrapServers } = await options.readClientProperties(path).catch(() => {
     // The cause can quote a password, so neither clients nor the log may get it.
     throw refusal(`${path} is unreadable or invalid; pass it to a command as --command-config to see why`)

@@ -11,6 +11,8 @@ export interface PreviousRun {
   readonly incarnationId: Uuid
 }
 
+const startFileName = '.odradek_start'
+
 type Deps = Pick<Ports, 'disk' | 'entropy' | 'log'>
 
 /** The content of `.odradek_start`, which each start writes to each log directory. Kafka ignores the file. */
@@ -35,8 +37,9 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
   const { disk, entropy, log } = deps
   const { previousBrokerEpoch } = claimed
   const online = directories
-    .filter((it) => it.failure === null)
-    .map((directory) => ({ directory, last: readStart(deps, directory), stamp: disk.stampOf?.(`${directory.path}/meta.properties`) ?? '' }))
+    .map((directory) => ({ directory, last: readStart(directory) }))
+    .filter((it) => it.directory.failure === null)
+    .map(({ directory, last }) => ({ directory, last, stamp: disk.stampOf?.(`${directory.path}/meta.properties`) ?? '' }))
   const repeated = previousBrokerEpoch < 0 ? undefined : online.find((it) => it.last?.previousBrokerEpoch === previousBrokerEpoch)?.last
   const causes = online.flatMap(({ directory, last, stamp }) => {
     const cause = replacement(deps, directory, last, stamp) ?? lostRecords(directory, directories)
@@ -59,11 +62,10 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
 function replacement({ disk }: Deps, directory: LogDirectory, last: Start | null, stamp: string): string | null {
   if (directory.cleanShutdown) return null
   // A power loss can empty `.odradek_start`, but the flush claim is fsynced.
-  if (last === null && readIfPresent({ disk }, `${directory.path}/${flushClaimFileName}`) === null) return null
+  if (last === null && directory.readSmall(flushClaimFileName) === null) return null
   if (differ(last?.stamp ?? '', stamp, directory.previousBrokerEpoch >= 0)) return 'was copied or attached again after an unclean shutdown'
   // A power loss leaves the marker. The restore runbook removes it, and so does an I/O error.
-  const hasMarker =
-    disk.bootId() === null || directory.logs.size === 0 || readIfPresent({ disk }, `${directory.path}/.odradek_running`) !== null
+  const hasMarker = disk.bootId() === null || directory.logs.size === 0 || directory.readSmall('.odradek_running') !== null
   return hasMarker ? null : 'has no shutdown marker, as after a restore or an I/O error'
 }
 
@@ -82,12 +84,12 @@ function lostRecords(directory: LogDirectory, all: readonly LogDirectory[]): str
 }
 
 function pathOf(directory: LogDirectory): string {
-  return `${directory.path}/.odradek_start`
+  return `${directory.path}/${startFileName}`
 }
 
-function readStart(deps: Deps, directory: LogDirectory): Start | null {
+function readStart(directory: LogDirectory): Start | null {
   const [, epoch, salt, state, stamp = ''] =
-    /^(-?\d+) (\d{1,10}) (complete|incomplete) (\S*)\n$/.exec(readIfPresent(deps, pathOf(directory)) ?? '') ?? []
+    /^(-?\d+) (\d{1,10}) (complete|incomplete) (\S*)\n$/.exec(directory.readSmall(startFileName)?.toString() ?? '') ?? []
   return epoch === undefined
     ? null
     : { previousBrokerEpoch: Number(epoch), salt: Number(salt), isIncomplete: state === 'incomplete', stamp }
@@ -100,14 +102,5 @@ function writeStart({ disk, log }: Deps, directory: LogDirectory, { previousBrok
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     log.write('warn', 'running-mark-unwritten', `Cannot write ${pathOf(directory)}: ${error.message}`)
-  }
-}
-
-function readIfPresent({ disk }: Pick<Deps, 'disk'>, path: string): string | null {
-  try {
-    return disk.exists(path) ? disk.descriptors.waitingIfShort(() => disk.readSmall(path)).toString() : null
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error
-    return null
   }
 }

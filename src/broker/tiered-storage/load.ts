@@ -1,7 +1,7 @@
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { RemoteLogManager, TieringDeps } from './remote-log-manager.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention' | 'directories'>
 
 export interface TieringModule {
   readonly RemoteLogManager: typeof RemoteLogManager

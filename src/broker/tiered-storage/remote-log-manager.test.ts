@@ -8,6 +8,7 @@ import { runRestore } from '../../admin/bucket-restore/restore.ts'
 import { reassign } from '../../admin/rebalance/reassignments.ts'
 import { discardRemoteHistories } from '../../admin/remote-history.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
+import type { Disk } from '../../base/ports.ts'
 import { logStartKey, segmentKeys } from '../../log/remote/object-names.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -428,12 +429,17 @@ test('a rebuild uploads a segment only twice if every download is corrupt', asyn
   assert.equal(keys(/\.log$/).length - before, 2)
 })
 
+function ownershipFileOn(disk: Disk): OwnershipFile {
+  const path = '/data/1'
+  return new OwnershipFile(disk, { path, readSmall: (name) => (disk.exists(`${path}/${name}`) ? disk.readSmall(`${path}/${name}`) : null) })
+}
+
 test('a claim reaches the disk before the store, so that recovered metadata recognizes it', async () => {
   const { world, bucket, until } = await setUp()
   const wasOnDisk: boolean[] = []
   bucket.fault = ({ operation, key }) => {
     if (operation !== 'put' || !key.includes('/claims/')) return null
-    const { pending } = new OwnershipFile(world.node(1).disk, '/data/1').stored
+    const { pending } = ownershipFileOn(world.node(1).disk).stored
     wasOnDisk.push(pending.some((it) => key.includes(it.token)))
     return null
   }
@@ -441,10 +447,29 @@ test('a claim reaches the disk before the store, so that recovered metadata reco
   assert.ok(!wasOnDisk.includes(false))
 })
 
+test("a restarted broker finds all versions of a topic's object, although they fill several pages of a listing", async () => {
+  const { world, bucket, until, keys, configure } = await setUp()
+  const versions = () => keys(/\/topic-versions\//)
+  const addVersion = async (retentionMs: number): Promise<void> => {
+    const newest = versions().at(-1)
+    await configure('retention.ms', String(retentionMs))
+    await until(() => versions().at(-1) !== newest)
+  }
+  await until(() => versions().length > 0)
+  for (const days of [1, 2]) await addVersion(days * 86_400_000)
+  await world.clock.advance(1_000)
+  bucket.pageObjectsMax = 1
+  world.kill(1)
+  await world.startAll()
+  await addVersion(3 * 86_400_000)
+  await world.clock.advance(1_000)
+  assert.equal(versions().length, 3)
+})
+
 test('only one claim waits for a hung disk', async (t) => {
   const { world, tiered } = await setUp()
   const { disk } = world.node(1)
-  const file = new OwnershipFile(disk, '/data/1')
+  const file = ownershipFileOn(disk)
   const later = { ...tiered().context.owner.ownership, generation: 9 }
   t.mock.method(disk, 'replaceSmall', () => new Promise(() => {}))
   const finished: number[] = []

@@ -30,7 +30,7 @@ import { TopicTasks } from './topics/topic-tasks.ts'
 import { UploadThrottle } from './upload-throttle.ts'
 import { tiersOf } from '../replicas/features/replica-features.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings' | 'retention' | 'directories'>
 
 const reconcileIntervalMs: Millis = 1_000
 const maintenanceRequestsMax = 8

@@ -1,6 +1,6 @@
 import { exactInt64At } from '../../base/int64.ts'
 import type { Disk } from '../../base/ports.ts'
-import { DiskError, isOutOfFiles } from '../../base/ports.ts'
+import { isLost } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { LogPrefix } from '../log-prefix.ts'
@@ -198,5 +198,5 @@ export class ProducerSnapshots {
 
 /** A lack of file descriptors says nothing about the snapshot. */
 function isUnreadable(error: unknown): boolean {
-  return error instanceof SnapshotError || (error instanceof DiskError && !isOutOfFiles(error))
+  return error instanceof SnapshotError || isLost(error)
 }

@@ -1,4 +1,4 @@
-import { DiskError, isOutOfFiles } from '../../base/ports.ts'
+import { isLost } from '../../base/ports.ts'
 import type { Uuid } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../checkpoints.ts'
 import { encodeCompactionState, neverCompacted } from '../compaction/compaction-state.ts'
@@ -49,7 +49,7 @@ function read(log: LocalLog, path: string): Buffer | null {
   try {
     return log.ports.disk.readSmall(path)
   } catch (error) {
-    if (!(error instanceof DiskError) || isOutOfFiles(error)) throw error
+    if (!isLost(error)) throw error
     return null
   }
 }

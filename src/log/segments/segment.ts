@@ -109,6 +109,7 @@ export class Segment {
   private readonly files: OpenFiles
   private readonly directory: string
   private readonly stage: SegmentStage
+  private awaitsLogFile = false
 
   private constructor(location: SegmentLocation, sizes: SegmentSizes, arrival: ArrivalTimes) {
     const { files, directory, baseOffset, stage } = location
@@ -129,11 +130,12 @@ export class Segment {
 
   /**
    * Creates an empty segment. The first append creates its files, unless `createFile` asks for an empty log file that records the base
-   * offset.
+   * offset. Throws DiskError.
    */
   static create(files: OpenFiles, directory: string, baseOffset: Offset, now: Timestamp, createFile: boolean): Segment {
     const segment = new Segment({ files, directory, baseOffset, stage: '' }, emptySizes, ArrivalTimes.empty(now))
-    if (createFile) segment.createEmptyFile()
+    segment.awaitsLogFile = true
+    if (createFile) segment.maybeCreateLogFile()
     return segment
   }
 
@@ -144,7 +146,9 @@ export class Segment {
   static createCleaned(files: OpenFiles, directory: string, baseOffset: Offset, group: readonly Segment[]): Segment {
     const arrival = ArrivalTimes.merged(group.filter((it) => it.size > 0).map((it) => it.arrival))
     const segment = new Segment({ files, directory, baseOffset, stage: '.cleaned' }, emptySizes, arrival)
-    segment.createEmptyFile()
+    // A failed pass may have left the file.
+    const file = files.use(segment.logPath, true)
+    if (file.size() > 0) file.truncate(0)
     segment.resetIndexes()
     return segment
   }
@@ -218,9 +222,11 @@ export class Segment {
     return this.files.use(this.logPath)
   }
 
-  private createEmptyFile(): void {
-    const file = this.files.use(this.logPath, true)
-    if (file.size() > 0) file.truncate(0)
+  /** An empty file may exist, as after a failed roll. One with bytes holds records that this log does not know. Throws EEXIST for it. */
+  private maybeCreateLogFile(): void {
+    if (!this.awaitsLogFile) return
+    if (this.files.use(this.logPath, true).size() > 0) throw new DiskError('EEXIST', this.logPath, 'create')
+    this.awaitsLogFile = false
   }
 
   private pathOf(kind: keyof typeof segmentSuffix): string {
@@ -265,6 +271,7 @@ export class Segment {
     assert(this.durableBytes <= this.size, 'durable bytes are never overwritten')
     // Load the max timestamp before the write, while a failed read needs no rollback.
     this.maxTimestampEntry()
+    this.maybeCreateLogFile()
     writeOrRollBack(this.files, this.logPath, this.size, (file) => {
       // Write the header first, so that a crash between the two writes leaves an incomplete batch.
       if (written > 0) file.write(this.size, [records.subarray(0, batchHeaderBytes)])
@@ -497,6 +504,7 @@ export class Segment {
 
   /** Writes one chunk of a chunked append, `at` bytes past `size`. On DiskError the file is truncated to `size`. Also throws UndoError. */
   writeChunk(at: number, piece: Buffer): void {
+    this.maybeCreateLogFile()
     writeOrRollBack(this.files, this.logPath, this.size, (file) => file.write(this.size + at, [piece]))
   }
 
@@ -507,6 +515,7 @@ export class Segment {
   truncateChunks(): void {
     this.unsynced = true
     this.indexesUnsynced = true
+    this.maybeCreateLogFile()
     writeOrRollBack(this.files, this.logPath, this.size, (file) => file.truncate(this.size))
   }
 }

@@ -1,4 +1,5 @@
 import { int32At } from '../../base/big-endian.ts'
+import { isLost } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Offset } from '../../base/units.ts'
 import { attributesAtByte, lengthAtByte, recordsLogOverhead, transactionalBit } from '../../protocol/records/batch-header.ts'
@@ -6,7 +7,6 @@ import type { LocalLog } from '../local-log.ts'
 import { type AbortedLookup, type AbortedTransaction, CorruptLogError, type Read } from '../outcomes.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { TransactionIndexRepair } from './index-repair.ts'
-import { isLost } from './transaction-index.ts'
 
 const none: readonly AbortedTransaction[] = []
 /** Index reads between two yields to the event loop. */

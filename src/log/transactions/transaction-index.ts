@@ -1,5 +1,5 @@
 import { int64At, putInt64 } from '../../base/big-endian.ts'
-import { type Disk, DiskError, isOutOfSpace } from '../../base/ports.ts'
+import { type Disk, DiskError, isLost, isOutOfSpace } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
@@ -334,11 +334,6 @@ export class TransactionIndex {
     this.files.use(this.paths.log).read(0, header)
     return crc32c(header)
   }
-}
-
-/** Whether the error means that a file is missing or unreadable. */
-export function isLost(error: unknown): boolean {
-  return error instanceof DiskError && (error.code === 'ENOENT' || error.code === 'EIO')
 }
 
 function markerOffsetAt(bytes: Buffer, at: number): Offset {

@@ -2,12 +2,12 @@
 // has been formatted. A replaced disk loses both, so it is formatted again, with a new directory id. A directory that is missing beside its
 // marker was deleted or is not mounted, and needs an operator.
 import { dirname, join } from 'node:path'
-import { type Disk, DiskError, type Ports } from '../../base/ports.ts'
+import type { Disk, Ports } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { parseBrokerDirectoryName, parseFutureName, parsePartitionName } from '../../log/directory-names.ts'
 import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
-import { directoriesOf, isOnDeadDisk, readIdentity } from '../log-directories.ts'
+import { directoriesOf, isOnDeadDisk, readIdentity, workingLogDirs } from '../log-directories.ts'
 import { brokerDirectory, brokerIdsOf } from './layout.ts'
 
 const metadataTopic = '__cluster_metadata'
@@ -63,7 +63,7 @@ export function checkOneBrokerForMigration(disk: Disk, config: ServerConfig): vo
 }
 
 function findBrokerWithReplicas(disk: Disk, config: ServerConfig, ignored: readonly NodeId[]): { id: NodeId; replica: string } | null {
-  for (const parent of config.logDirs) {
+  for (const parent of workingLogDirs(disk, config)) {
     for (const id of furtherBrokersIn(disk, parent).filter((it) => !ignored.includes(it))) {
       const replica = replicaIn(disk, brokerDirectory(parent, id))
       if (replica !== null) return { id, replica }
@@ -74,13 +74,13 @@ function findBrokerWithReplicas(disk: Disk, config: ServerConfig, ignored: reado
 
 /** The operator's own directory of a separately started node has no marker. */
 export function furtherBrokersIn(disk: Disk, parent: string): NodeId[] {
-  const ids = listIfReadable(disk, parent).flatMap((it) => parseBrokerDirectoryName(it) ?? [])
+  const ids = namesIn(disk, parent).flatMap((it) => parseBrokerDirectoryName(it) ?? [])
   return ids.filter((id) => disk.exists(markerOf(brokerDirectory(parent, id))))
 }
 
 /** The path of any one replica. */
 export function replicaIn(disk: Disk, directory: string): string | null {
-  const name = listIfReadable(disk, directory).find(isReplica)
+  const name = namesIn(disk, directory).find(isReplica)
   return name === undefined ? null : join(directory, name)
 }
 
@@ -93,12 +93,6 @@ function isReplica(name: string): boolean {
   return partition !== null && partition.topic !== metadataTopic
 }
 
-/** The broker reports a directory that it cannot read. */
-function listIfReadable(disk: Disk, directory: string): readonly string[] {
-  try {
-    return disk.list(directory)
-  } catch (error) {
-    if (error instanceof DiskError) return []
-    throw error
-  }
+function namesIn(disk: Disk, directory: string): readonly string[] {
+  return disk.isDirectory(directory) ? disk.list(directory) : []
 }

@@ -4,14 +4,14 @@
 // - The first entry also lists all entries. The first broker reads another entry only while that list differs from the configuration.
 // - A start in another mode deletes these files, because any broker may then use any entry.
 import { join } from 'node:path'
-import { type Disk, DiskError } from '../../base/ports.ts'
+import type { Disk } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { needsReplay } from '../../log/journal/version-guard.ts'
 import { findBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
-import { isOnDeadDisk, lockExistingDirectories, readIdentity } from '../log-directories.ts'
+import { isOnDeadDisk, lockExistingDirectories, readIdentity, workingLogDirs } from '../log-directories.ts'
 import { checkNoBrokerIsLeftOut, furtherBrokersIn, replicaIn } from './directories.ts'
 import { brokerDirectory, brokerIdAt, brokerIdsOf } from './layout.ts'
 
@@ -37,7 +37,7 @@ export function claimDirectory(disk: Disk, node: ServerConfig, index: number): v
 /** For a node whose brokers each use every entry. Throws StartProblem or DiskError. */
 export function shareDirectories(disk: Disk, node: ServerConfig): void {
   checkNoBrokerIsLeftOut(disk, node)
-  const existing = (name: string): string[] => node.logDirs.filter((it) => existsIfReadable(disk, join(it, name)))
+  const existing = (name: string): string[] => workingLogDirs(disk, node).filter((it) => disk.exists(join(it, name)))
   // With swapped disks, a voter would start without its log, and the deletion below would remove the evidence.
   if (existing(ownerName).includes(node.metadataLogDir)) checkOwner(disk, node.metadataLogDir, node.nodeId)
   for (const entry of existing(listName)) checkRemovedEntries(disk, node, join(entry, listName))
@@ -128,14 +128,4 @@ function whileLocked(disk: Disk, entry: string, change: () => void): void {
 
 function linesOf(disk: Disk, file: string): readonly string[] {
   return disk.exists(file) ? (disk.readSmall(file).toString('utf8').match(/.+/g) ?? []) : []
-}
-
-/** The broker reports a directory that it cannot read. */
-function existsIfReadable(disk: Disk, path: string): boolean {
-  try {
-    return disk.exists(path)
-  } catch (error) {
-    if (error instanceof DiskError) return false
-    throw error
-  }
 }

@@ -1,6 +1,7 @@
 import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
 import { runBlocking } from './disk-errors.ts'
+import { isMissing } from './file-errors.ts'
 import { slotsOf } from './slots.ts'
 
 /**
@@ -33,23 +34,33 @@ export function unlinkDeferringFree(path: string, removeName: () => void): void 
 
 /** Closes a descriptor, in the thread pool if that may free the blocks of a deleted file. */
 export function closeDeferringFree(fd: number, path: string): void {
-  const { nlink, size } = fstatSync(fd)
+  const size = bytesFreedByClose(fd)
   const max = size < largeBytes ? Math.min(waitingMax, descriptorsMax / 2) : descriptorsMax
-  if (nlink > 0 || size === 0 || waiting >= max) return closeSync(fd)
+  if (size === 0 || waiting >= max) return closeSync(fd)
   waiting += 1
   void slotsOf(path)
     .delete(() => closed(fd))
     .then(() => (waiting -= 1))
 }
 
-/** Deletes recursively, without following links. Rejects with any system error except ENOENT. */
+/** Zero if unknown, because the descriptor must be closed on a failed disk too. */
+function bytesFreedByClose(fd: number): number {
+  try {
+    const { nlink, size } = fstatSync(fd)
+    return nlink > 0 ? 0 : size
+  } catch {
+    return 0
+  }
+}
+
+/** Deletes recursively, without following links. Ignores a missing path. */
 export async function removeTreeInPool(path: string): Promise<void> {
   try {
     if (!(await lstat(path)).isDirectory()) return await slotsOf(path).delete(() => unlink(path))
     for (const name of await readdir(path)) await removeTreeInPool(`${path}/${name}`)
     await slotsOf(path).delete(() => removeEmpty(path))
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    if (!isMissing(error)) throw error
   }
 }
 

@@ -31,7 +31,7 @@ function setUp(t: TestContext) {
     const original = functions[name]
     mock.method(functions, name, (...args: unknown[]) => (maybeFail(), original?.(...args)))
   }
-  for (const name of ['openSync', 'readdirSync', 'readFileSync', 'rmSync']) inject(fs, name)
+  for (const name of ['openSync', 'readdirSync', 'readFileSync']) inject(fs, name)
   for (const name of ['open', 'readdir']) inject(fs.promises, name)
   syncBuiltinESMExports()
   t.after(() => {

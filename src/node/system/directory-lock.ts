@@ -2,6 +2,7 @@ import { closeSync, constants, fstatSync, ftruncateSync, openSync, statSync, unl
 import { dirname } from 'node:path'
 import { DiskError, type Log } from '../../base/ports.ts'
 import { runBlocking } from './disk-errors.ts'
+import { unlessMissing } from './files.ts'
 import { type KernelLock, tryKernelLock } from './kernel-lock.ts'
 import { claimPidFile, hasRunningOwner } from './pid-file.ts'
 import { processWarnings } from './process-warnings.ts'
@@ -31,7 +32,7 @@ export function lockFile(path: string, log: Pick<Log, 'write'> = processWarnings
         if (lock === null) closeSync(fd)
       }
     }
-    throw new DiskError('ESTALE', path, 'lock')
+    throw new DiskError('EAGAIN', path, 'lock')
   })
 }
 
@@ -82,5 +83,5 @@ function deleteAndClose(fd: number, path: string): void {
 }
 
 function isFileAt(path: string, fd: number): boolean {
-  return statSync(path, { bigint: true, throwIfNoEntry: false })?.ino === fstatSync(fd, { bigint: true }).ino
+  return unlessMissing(() => statSync(path, { bigint: true }))?.ino === fstatSync(fd, { bigint: true }).ino
 }

@@ -2,6 +2,7 @@ import { closeSync, fsyncSync, openSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import type { Log } from '../../base/ports.ts'
 import { diskActivity } from './disk-activity.ts'
+import { systemCodeOf } from './file-errors.ts'
 import { syncHandle } from './handle-sync.ts'
 import { slotsOf } from './slots.ts'
 
@@ -45,7 +46,7 @@ export class DirectorySync {
   }
 
   private onFailure(path: string, error: unknown): void {
-    const { code = '' } = error as NodeJS.ErrnoException
+    const code = systemCodeOf(error) ?? ''
     if (!unsupportedCodes.has(code)) throw error
     if (this.hasWarned) return
     this.hasWarned = true

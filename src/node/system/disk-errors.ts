@@ -1,15 +1,17 @@
 import { DiskError } from '../../base/ports.ts'
 import { diskActivity } from './disk-activity.ts'
+import { systemCodeOf } from './file-errors.ts'
 
 /** Converts an error of node:fs to the DiskError that the Disk port specifies. */
 export function diskError(error: unknown, action: string, path: string): Error {
   if (error instanceof DiskError) return error
   if (!(error instanceof Error)) return new DiskError('EUNKNOWN', path, action)
-  const { code, syscall } = error as NodeJS.ErrnoException
+  const code = systemCodeOf(error)
+  const { syscall } = error as NodeJS.ErrnoException
   // libuv reports ERROR_SHARING_VIOLATION as EBUSY.
   if (process.platform === 'win32' && code === 'EBUSY' && syscall === 'open') return new DiskError('ESHARING', path, action)
   // An error without a system code is a bug, such as an invalid argument, and not a disk failure.
-  return code === undefined || code.startsWith('ERR_') ? error : new DiskError(code, path, action)
+  return code === null ? error : new DiskError(code, path, action)
 }
 
 /** Runs a blocking call, counts it in `diskActivity` and converts its errors. */

@@ -244,7 +244,8 @@ test('discardTree deletes recursively in the thread pool, without following link
   await going
   assert.deepEqual([readdirSync(path), readdirSync(other)], [[], ['kept']])
   await disk.discardTree(doomed)
-  // Windows reports a path below a file as missing.
+  await disk.discardTree(join(other, 'kept', 'below'))
+  // Windows reports an invalid name as missing.
   if (process.platform !== 'win32')
-    await assert.rejects(disk.discardTree(join(other, 'kept', 'below')), { name: 'DiskError', code: 'ENOTDIR' })
+    await assert.rejects(disk.discardTree(join(other, 'x'.repeat(256))), { name: 'DiskError', code: 'ENAMETOOLONG' })
 })

@@ -1,18 +1,14 @@
 import {
   chmodSync,
   closeSync,
-  existsSync,
   fsyncSync,
   linkSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   statfsSync,
   statSync,
-  unlinkSync,
   utimesSync,
   writeSync,
 } from 'node:fs'
@@ -31,6 +27,7 @@ import { runBlocking, runAsync } from './disk-errors.ts'
 import { fileStamp } from './file-stamp.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
+import { makeDirectories, pathExists, removeFile, removeTree, unlessMissing } from './files.ts'
 import { syncHandle } from './handle-sync.ts'
 import { processWarnings } from './process-warnings.ts'
 import { ReplacementOrder } from './replacement-order.ts'
@@ -78,7 +75,7 @@ export class SystemDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    return runBlocking('stat', path, () => existsSync(path))
+    return runBlocking('stat', path, () => pathExists(path))
   }
 
   list(path: string): readonly string[] {
@@ -86,7 +83,7 @@ export class SystemDisk implements Disk {
   }
 
   isDirectory(path: string): boolean {
-    return runBlocking('stat', path, () => statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false)
+    return runBlocking('stat', path, () => unlessMissing(() => statSync(path))?.isDirectory() ?? false)
   }
 
   sizeOf(path: string): number {
@@ -107,7 +104,7 @@ export class SystemDisk implements Disk {
   }
 
   makeDirectory(path: string): void {
-    runBlocking('mkdir', path, () => mkdirSync(path, { recursive: true }))
+    runBlocking('mkdir', path, () => makeDirectories(path))
   }
 
   restrictAccess(path: string): void {
@@ -128,17 +125,11 @@ export class SystemDisk implements Disk {
   }
 
   remove(path: string): void {
-    this.changeName('remove', path, () => {
-      try {
-        unlinkDeferringFree(path, () => unlinkSync(path))
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-      }
-    })
+    this.changeName('remove', path, () => unlinkDeferringFree(path, () => removeFile(path)))
   }
 
   removeTree(path: string): void {
-    this.openingOrWaiting('remove', path, () => this.changeName('remove', path, () => rmSync(path, { recursive: true, force: true })))
+    this.openingOrWaiting('remove', path, () => this.changeName('remove', path, () => removeTree(path)))
   }
 
   discardTree(path: string): Promise<void> {

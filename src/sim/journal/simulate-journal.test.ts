@@ -11,7 +11,7 @@ test('after a crash at any point, a replay restores every acknowledged record an
   const events = new Set<string>()
   for (let seed = 1; seed <= seeds; seed++) for (const event of (await simulateJournal(seed)).keys()) events.add(event)
   const crashes = ['group', 'header', 'version', 'replay', 'truncation', 'removal', 'shutdown'].map((it) => `power loss at ${it}`)
-  for (const event of [...operations, ...crashes, 'compaction', 'tiering', 'retention', 'restored entry'])
+  for (const event of [...operations, ...crashes, 'compaction', 'tiering', 'retention', 'restored entry', 'failed exists'])
     assert.ok(events.has(event), `no run included: ${event}`)
 })
 

@@ -3,7 +3,7 @@ import { ringPosition } from '../../log/journal/format.ts'
 import { journalFileName } from '../../log/journal/files.ts'
 import type { JournalLimits } from '../../log/journal/types.ts'
 import { defaultLogConfig, type LogConfig } from '../../log/log-config.ts'
-import { MemoryDisk } from '../memory-disk.ts'
+import { type DiskCall, MemoryDisk } from '../memory-disk.ts'
 import { newPartition, type Operation, operations, type Partition, PartitionWorkload } from './partition-workload.ts'
 import { directoryPaths, StorageProcess } from './storage-process.ts'
 
@@ -29,7 +29,7 @@ const triggerChances = {
   shutdown: 0.03,
 }
 
-/** Runs two log directories with small journals through crashes. Returns how often each event occurred. Throws if an invariant fails. */
+/** Runs two log directories with small journals through crashes and failed disk calls. Returns the count of each event. Throws if an invariant fails. */
 export async function simulateJournal(seed: number): Promise<ReadonlyMap<string, number>> {
   const simulation = new JournalSimulation(new Prng(seed))
   try {
@@ -94,10 +94,17 @@ class JournalSimulation {
     this.watchDisk((change) => {
       if (change === trigger && prng.chance(triggerChances[change])) process.crashAfter(prng.between(1, prng.pick([2, 12])))
     })
+    const failingPhase = trigger === null ? null : prng.pick(['startup', 'running', null, null, null])
+    const onFailed = (call: DiskCall): void => {
+      this.crashes.push(`failed ${call}`)
+      this.count(`failed ${call}`)
+    }
     this.phase = 'startup'
+    if (failingPhase === 'startup') process.failOneCall(0.02, onFailed)
     await process.run(() => process.open(this.limits, (topic) => partitions.find((it) => it.topic === topic)?.config ?? defaultLogConfig))
     this.phase = 'running'
     await process.run(() => Promise.all(workloads.map((it) => it.recover())))
+    if (failingPhase === 'running') process.failOneCall(0.005, onFailed)
     await process.run(() => Promise.all([...workloads.map((it) => it.run(steps, this.operations)), this.runLogTasks(process, steps)]))
     this.phase = 'shutdown'
     if (trigger === 'shutdown') await process.run(() => Promise.all(process.directories.map((it) => it.closeCleanly(() => null, 1))))

@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
+import { DiskError } from '../../base/ports.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { JournalLimits } from '../../log/journal/types.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import { LogDirectory } from '../../log/log-directory.ts'
 import { OpenFiles } from '../../log/open-files.ts'
 import { TailBudget } from '../../log/tail.ts'
+import { failOneCall, stopFailingCalls } from '../call-faults.ts'
 import { silentLog } from '../log-world.ts'
 import { ManualClock } from '../manual-clock.ts'
-import type { MemoryDisk } from '../memory-disk.ts'
+import type { DiskCall, MemoryDisk } from '../memory-disk.ts'
 
 export const directoryPaths = ['a', 'b'] as const
 
@@ -22,11 +24,13 @@ export class StorageProcess {
   private readonly errors: unknown[] = []
   private crashAt = Infinity
   private tasks = 0
+  private hasFailedCall = false
 
   constructor(disk: MemoryDisk, prng: Prng) {
     this.disk = disk
     this.prng = prng
     disk.completion = () => this.pause()
+    stopFailingCalls(disk)
   }
 
   get hasCrashed(): boolean {
@@ -37,6 +41,14 @@ export class StorageProcess {
   crashAfter(changes: number): void {
     this.crashAt = Math.min(this.crashAt, this.disk.changes + changes)
     this.disk.crashAfter(this.crashAt, this.prng.pick([0, 0, 1, 3]))
+  }
+
+  /** Fails one disk call. The process ends if the error reaches it, and otherwise continues as if the disk had worked. */
+  failOneCall(rate: number, onFailed: (call: DiskCall) => void): void {
+    failOneCall(this.disk, this.prng, rate, (call) => {
+      this.hasFailedCall = true
+      onFailed(call)
+    })
   }
 
   /** Waits for a random time. The occasional long wait lets other work overtake a disk call. */
@@ -69,7 +81,9 @@ export class StorageProcess {
   }
 
   private readonly onError = (error: unknown): void => {
-    if (!this.hasCrashed) this.errors.push(error)
+    if (this.hasCrashed) return
+    if (this.hasFailedCall && error instanceof DiskError) this.crashAfter(0)
+    else this.errors.push(error)
   }
 
   /** Advances time until the crash, or until `work` and everything that it has spawned have finished. */

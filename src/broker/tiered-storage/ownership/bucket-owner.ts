@@ -17,7 +17,7 @@ import type { BrokerContext } from '../../context/broker-context.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import { OwnershipFile } from './ownership-file.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'directories'>
 
 const renewalIntervalMsMax: Millis = 10_000
 /** In renewal intervals. A running original renews its claim before a copy that has just started makes one. */
@@ -63,7 +63,7 @@ export class BucketOwner {
     this.context = context
     this.store = store
     this.controller = controller
-    this.files = context.config.logDirs.map((it) => new OwnershipFile(context.ports.disk, it))
+    this.files = context.directories.map((it) => new OwnershipFile(context.ports.disk, it))
     this.task = new RepeatingTask(context.ports, 'Claiming the remote store', () => this.maybeRenew())
   }
 

@@ -1,4 +1,5 @@
 import { DiskError, type Ports } from '../../../base/ports.ts'
+import type { LogDirectory } from '../../../log/log-directory.ts'
 import { verifiedLine, withChecksum } from '../../../log/remote/claims.ts'
 import { hasLaterClaims, type Ownership, parseOwnership } from '../../../metadata/bucket-ownership.ts'
 
@@ -15,15 +16,11 @@ export class OwnershipFile {
   private writing: Promise<void> | null = null
   private hasWaiter = false
 
-  constructor(disk: Ports['disk'], directory: string) {
+  constructor(disk: Ports['disk'], directory: Pick<LogDirectory, 'path' | 'readSmall'>) {
     this.disk = disk
-    this.path = `${directory}/${fileName}`
-    try {
-      if (disk.exists(this.path))
-        this.stored = parseOwnership(verifiedLine(disk.descriptors.waitingIfShort(() => disk.readSmall(this.path))))
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-    }
+    this.path = `${directory.path}/${fileName}`
+    const content = directory.readSmall(fileName)
+    if (content !== null) this.stored = parseOwnership(verifiedLine(content))
   }
 
   /** Starts a write unless one is in progress. The next call repeats a failed write. */

@@ -4,7 +4,7 @@ import type { Millis, Timestamp } from '../../../base/units.ts'
 import { withFile } from '../../../base/with-file.ts'
 import { Slots } from '../../../base/concurrency/slots.ts'
 import { ReplacementOrder } from '../replacement-order.ts'
-import { type Change, DelayedNames, isBusy, journalPrefix, type JournalWriter, unlessBusy } from './delayed-names.ts'
+import { type Change, DelayedNames, isBusy, isGone, journalPrefix, type JournalWriter, unlessBusy } from './delayed-names.ts'
 import { busyRetryMs } from './recovery.ts'
 
 /** A change that has waited this long is logged, and retried less often. */
@@ -264,7 +264,7 @@ export class BusyFileDisk<Inner extends Disk = Disk> implements Disk {
     const stored = this.find(path)
     if (stored === null) return
     // A deleted file can stay visible until its last reader closes it. Anything written to it meanwhile would be lost.
-    if (this.isDirect(path, stored) && unlessBusy(() => removeAt(stored)) && !this.inner.exists(stored)) return
+    if (this.isDirect(path, stored) && unlessBusy(() => removeAt(stored)) && isGone(this.inner, stored)) return
     this.namesIn(dirname(stored)).add([[basename(stored), null]])
   }
 
@@ -317,11 +317,11 @@ export class BusyFileDisk<Inner extends Disk = Disk> implements Disk {
   private erase(stored: string): boolean {
     try {
       if (this.isClosed) this.inner.removeTree(stored)
+      if (!this.inner.exists(stored)) return true
     } catch (error) {
       ignoreDiskError(error)
       return false
     }
-    if (!this.inner.exists(stored)) return true
     if (this.isClosed) return false
     this.erasing.add(stored)
     void this.inner

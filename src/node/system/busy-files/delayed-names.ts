@@ -31,6 +31,13 @@ export function unlessBusy(change: () => void): boolean {
   }
 }
 
+/** Windows refuses the lookup of a deleted file that is still open. Its name is not free yet. */
+export function isGone(disk: Disk, path: string): boolean {
+  let exists = true
+  unlessBusy(() => void (exists = disk.exists(path)))
+  return !exists
+}
+
 /** Windows ignores the case of names. */
 const keyOf = (name: string): string => name.toLowerCase()
 
@@ -152,10 +159,11 @@ export class DelayedNames {
     const { disk } = this
     const path = this.pathOf(stored)
     if (wanted === null) {
+      if (!unlessBusy(() => disk.exists(path))) return false
       if (!disk.exists(path)) return unlessBusy(() => disk.remove(path))
       if (disk.isDirectory(path)) return erase(path)
       // A rename replaces the file, so that other programs never find it missing.
-      return this.storedName(stored) === null && unlessBusy(() => disk.remove(path)) && !disk.exists(path)
+      return this.storedName(stored) === null && unlessBusy(() => disk.remove(path)) && isGone(disk, path)
     }
     const occupant = keyOf(wanted) === keyOf(stored) ? undefined : saved.get(keyOf(wanted))
     if (occupant !== undefined && (occupant[1] !== null || disk.isDirectory(path))) return false

@@ -10,16 +10,16 @@ export class Scanner {
 
   constructor(disk: MemoryDisk) {
     this.disk = disk
-    const [rename, remove] = [disk.rename.bind(disk), disk.remove.bind(disk)]
+    const rename = disk.rename.bind(disk)
     disk.rename = (from, to) => {
       this.refuseIfHeld(from)
       this.refuseIfHeld(to)
       rename(from, to)
     }
-    disk.remove = (path) => {
-      this.refuseIfHeld(path)
-      remove(path)
-    }
+    disk.remove = this.unlessHeld(disk.remove.bind(disk))
+    disk.removeTree = this.unlessHeld(disk.removeTree.bind(disk))
+    const discardTree = this.unlessHeld(disk.discardTree.bind(disk))
+    disk.discardTree = async (path) => discardTree(path)
   }
 
   /** Releases all files, and opens the chosen ones at or below `path`. */
@@ -32,6 +32,13 @@ export class Scanner {
     if (this.disk.isDirectory(path)) return this.disk.list(path).flatMap((name) => this.filesIn(`${path}/${name}`))
     const file = this.disk.fileAt(path)
     return file === undefined ? [] : [file]
+  }
+
+  private unlessHeld<T>(change: (path: string) => T): (path: string) => T {
+    return (path) => {
+      this.refuseIfHeld(path)
+      return change(path)
+    }
   }
 
   private refuseIfHeld(path: string): void {

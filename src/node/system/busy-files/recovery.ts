@@ -1,6 +1,6 @@
 import { type Disk, DiskError, type Ports } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
-import { DelayedNames, journalPrefix, journalWriters, unlessBusy } from './delayed-names.ts'
+import { DelayedNames, isGone, journalPrefix, journalWriters, unlessBusy } from './delayed-names.ts'
 
 export const busyRetryMs: Millis = 100
 
@@ -10,9 +10,14 @@ export const busyRetryMs: Millis = 100
  */
 export function finishDelayedChanges(disk: Disk, root: string): string | null {
   const children = disk.list(root).map((name) => `${root}/${name}`)
-  // A subdirectory with an identity belongs to another node, which has its own lock.
-  const logs = children.filter((it) => disk.exists(it) && disk.isDirectory(it) && !disk.exists(`${it}/meta.properties`))
-  return [...logs, root].find((it) => !finishIn(disk, it)) ?? null
+  return [...children.filter((it) => isOwnDirectory(disk, it)), root].find((it) => !finishIn(disk, it)) ?? null
+}
+
+/** A subdirectory with an identity belongs to another node, which has its own lock. Windows refuses lookups in its system directories. */
+function isOwnDirectory(disk: Disk, path: string): boolean {
+  let isOwn = false
+  unlessBusy(() => void (isOwn = disk.isDirectory(path) && !disk.exists(`${path}/meta.properties`)))
+  return isOwn
 }
 
 function finishIn(disk: Disk, directory: string): boolean {
@@ -26,7 +31,7 @@ function finishIn(disk: Disk, directory: string): boolean {
     if (!unlessBusy(() => delayed.load(disk.list(directory)))) return false
     delayed.retry(
       () => false,
-      (path) => unlessBusy(() => disk.removeTree(path)) && !disk.exists(path),
+      (path) => unlessBusy(() => disk.removeTree(path)) && isGone(disk, path),
     )
     if (!delayed.isFinished) return false
   }
