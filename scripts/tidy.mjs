@@ -1,10 +1,11 @@
 // Project rules that no linter checks: layers, the replicated core's boundary, import cycles, I/O classes, banned globals, matches on
-// messages, links in docs and unused files. Prints each violation with its location, and exits 1 if there is any.
+// messages, hidden file errors, links in docs and unused files. Prints each violation with its location, and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { forbiddenClientImports } from './lib/client-layer.mjs'
 import { boundaryProblems } from './lib/core-boundary.mjs'
+import { hiddenFileErrors } from './lib/hidden-file-errors.mjs'
 import { importCycles } from './lib/import-cycles.mjs'
 import { missingPlatforms } from './lib/lock-file.mjs'
 import { brokenMentions, linksForContributors } from './lib/manual-rules.mjs'
@@ -64,6 +65,7 @@ const DIRECTORIES = {
   cli: { layer: 6, ioClass: 'shell' },
   api: { layer: 6, ioClass: 'shell' },
   'sim/client/conditions': { layer: 6, ioClass: 'shell' },
+  'sim/long-run': { layer: 6, ioClass: 'shell' },
   kafkajs: { layer: 6, ioClass: 'shell' },
   opentelemetry: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
@@ -248,6 +250,11 @@ for (const chain of forbiddenClientImports(loadedByFile))
 for (const file of [...sources, ...walk(join(root, 'console'), (name) => /\.tsx?$/.test(name))]) {
   for (const line of messageMatches(relative(root, file).replaceAll(sep, '/'), withoutComments(readFileSync(file, 'utf8'))))
     report(file, line, "decision by a message's text: use a code or a reason; network/client/refusals.ts parses a broker's text")
+}
+
+for (const file of sources) {
+  for (const { line, problem } of hiddenFileErrors(sourceName(file), withoutComments(readFileSync(file, 'utf8'))))
+    report(file, line, problem)
 }
 
 // Unused files. Entry points are started by name, so nothing imports them.

@@ -1,6 +1,5 @@
 // The application's end of an embedded node (decision 0095). node/embedded/ is the other end.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { optional } from '../client/arguments/checks.ts'
@@ -9,6 +8,7 @@ import type { Millis } from '../base/units.ts'
 import type { StartedNode, StartRequest } from '../node/embedded/run-embedded.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { brokerEnvironment } from '../node/system/broker-environment.ts'
+import { pathExists } from '../node/system/files.ts'
 import { textLine } from '../node/system/log-lines.ts'
 import { clearTimeout, setTimeout, type Timeout } from '../node/system/real-timers.ts'
 import { withServerPool } from '../node/system/thread-pool.ts'
@@ -123,7 +123,7 @@ function printProblem({ level, event, message }: LogEntry): void {
 /** The entry module is in dist/api or in dist/app. A build with tsc alone has no bundle. */
 function programFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
-  const found = ['app', 'cli'].map((it) => join(dist, it, 'embedded-node.js')).find((it) => existsSync(it))
+  const found = ['app', 'cli'].map((it) => join(dist, it, 'embedded-node.js')).find((it) => pathExists(it))
   if (found !== undefined) return found
   throw new NodeError('NODE_FAILED', `The node's program is missing from ${dist}. In a bundler, mark the package odradek as external.`)
 }

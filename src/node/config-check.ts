@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import type { Log } from '../base/ports.ts'
 import { TlsSettingError } from '../base/tls-settings.ts'
 import type { Environment } from '../config/environment.ts'
@@ -11,6 +10,7 @@ import { jaasFileOf } from './jaas-file.ts'
 import { environmentName, type PlacedProblem, readServerConfig } from './server-properties.ts'
 import { type ServerArguments, sourcesOf } from './server-sources.ts'
 import { SystemClock } from './system/clock.ts'
+import { pathExists } from './system/files.ts'
 import { SystemTlsStores } from './tls/tls-stores.ts'
 
 export interface ConfigFinding {
@@ -34,7 +34,7 @@ export async function checkConfig(given: ServerArguments, environment: Environme
       if (level === 'warn' || level === 'error') findings.push({ level: 'warning', place, key: null, message })
     },
   })
-  const { path, variables, overrides } = sourcesOf(given, environment, existsSync, logAt(environmentName))
+  const { path, variables, overrides } = sourcesOf(given, environment, pathExists, logAt(environmentName))
   const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFileOf(environment))
   const add = (level: ConfigFinding['level'], { place, name, message }: PlacedProblem): void =>
     void findings.push({ level, place, key: name, message: `${name} ${message}` })

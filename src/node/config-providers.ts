@@ -1,10 +1,11 @@
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve, sep } from 'node:path'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigProvider, Lookup, ProviderContext } from '../config/references.ts'
 import { StartProblem } from './exit-codes.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
 import { readProperties } from './properties-file.ts'
+import { isReachable } from './system/files.ts'
 import { decodeText } from './user-files.ts'
 
 type Parameters = ReadonlyMap<string, string>
@@ -14,7 +15,7 @@ const kafkaPackage = 'org.apache.kafka.common.config.provider'
 /** Kafka's three built-in config providers, over this machine's files and the given environment. */
 export function systemProviders(environment: Environment): ProviderContext {
   return {
-    isFormatted: (directory) => existsSync(join(directory, metaPropertiesName)),
+    isFormatted: (directory) => isReachable(join(directory, metaPropertiesName)),
     create(className, parameters) {
       switch (className) {
         case `${kafkaPackage}.EnvVarConfigProvider`:
@@ -81,7 +82,7 @@ function directoryProvider(parameters: Parameters): ConfigProvider {
 /** Symbolic links are followed before the comparison with `allowed.paths`, so that none leads out of them. */
 function readAllowed(path: string, parameters: Parameters): Lookup {
   const allowed = (parameters.get('allowed.paths') ?? '').split(',').flatMap((it) => (it.trim() === '' ? [] : [it.trim()]))
-  const invalid = allowed.find((it) => !isAbsolute(it) || !existsSync(it))
+  const invalid = allowed.find((it) => !isAbsolute(it) || !isReachable(it))
   if (invalid !== undefined) return { problem: `${invalid} in the provider's allowed.paths must be an absolute path that exists` }
   try {
     const real = realpathSync(resolve(path))

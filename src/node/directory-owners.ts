@@ -1,6 +1,7 @@
 // `storage format` as root must not leave files that the service's user cannot read.
-import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs'
+import { lchownSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { pathExists } from './system/files.ts'
 
 export interface DirectoryOwner {
   /** The log directory, or the first of its ancestors that the format will create. */
@@ -13,8 +14,8 @@ export interface DirectoryOwner {
 export function foreignOwnerOf(directory: string): DirectoryOwner | null {
   if (process.geteuid?.() !== 0) return null
   let path = directory
-  while (!existsSync(dirname(path))) path = dirname(path)
-  const { uid, gid } = statSync(existsSync(path) ? path : dirname(path))
+  while (!pathExists(dirname(path))) path = dirname(path)
+  const { uid, gid } = statSync(pathExists(path) ? path : dirname(path))
   return uid === 0 ? null : { path, uid, gid }
 }
 

@@ -37,7 +37,7 @@ function partsOf(listener: string): { readonly name: string; readonly host: stri
 export function localLogDirectory(environment: Environment, temporary: string, exists: (path: string) => boolean): string {
   const directory = join(dataHomeOf(environment), 'odradek', 'logs')
   // A directory that this user cannot write holds another account's node.
-  if (!exists(join(temporary, metaPropertiesName)) || writeDenial(temporary) !== null) return directory
+  if (writeDenial(temporary) !== null || !exists(join(temporary, metaPropertiesName))) return directory
   const move = `mkdir -p ${shellQuoted(dirname(directory))} && mv ${temporary} ${shellQuoted(directory)}`
   throw new StartProblem(
     exitCodes.directory,

@@ -1,12 +1,13 @@
 // Kafka reads a properties file as ISO-8859-1, and releases up to 0.8.0 read lines that were not UTF-8 in the same way. They may have
 // created a directory under another name than the one that the file now gives, and the node would start without its data.
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { parse, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { objectStoreKeys } from '../config/tables/object-store.ts'
 import { metaPropertiesName } from './meta-properties-name.ts'
+import { isReachable } from './system/files.ts'
 
 interface DataDirectory {
   readonly key: string
@@ -32,13 +33,13 @@ export function misreadDirectories(config: ServerConfig, entries: readonly Prope
     if (misread === undefined) return []
     const cause = `names '${path}', but the data is in '${String(misread)}': Kafka or an earlier release read the name in another encoding`
     // mv would put one directory into the other.
-    const first = existsSync(path) ? `move '${path}' away, ` : ''
+    const first = isReachable(path) ? `move '${path}' away, ` : ''
     return [{ line: lineOf(key) ?? 0, name: key, message: `${cause}. Stop the node, ${first}and rename '${String(misread)}' to '${path}'` }]
   })
 }
 
 function dataDirectories({ logDirs, metadataLogDir, remoteStorage }: ServerConfig, logDirsKey: string): DataDirectory[] {
-  const isFormatted = (path: Buffer): boolean => existsSync(childOf(path, Buffer.from(metaPropertiesName)))
+  const isFormatted = (path: Buffer): boolean => isReachable(childOf(path, Buffer.from(metaPropertiesName)))
   const directories = logDirs.map((it) => ({ key: logDirsKey, path: resolve(it), holdsData: isFormatted }))
   if (!logDirs.includes(metadataLogDir))
     directories.push({ key: 'metadata.log.dir', path: resolve(metadataLogDir), holdsData: isFormatted })

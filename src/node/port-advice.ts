@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { isReachable } from './system/files.ts'
 
 /** The start of the message about a port in use. It names a command that comes with the platform. */
 export function portInUseAdvice(port: number | string, platform: NodeJS.Platform = process.platform): string {
@@ -8,5 +8,5 @@ export function portInUseAdvice(port: number | string, platform: NodeJS.Platform
 function listenerCommand(port: number | string, platform: NodeJS.Platform): string {
   if (platform === 'win32') return `netstat -ano | findstr :${port}`
   if (platform !== 'linux') return `lsof -nP -iTCP:${port} -sTCP:LISTEN`
-  return existsSync('/etc/alpine-release') ? 'netstat -ltnp' : `ss -ltnp 'sport = :${port}'`
+  return isReachable('/etc/alpine-release') ? 'netstat -ltnp' : `ss -ltnp 'sport = :${port}'`
 }

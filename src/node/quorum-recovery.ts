@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { addressOf } from '../base/address.ts'
 import type { Disk, Ports } from '../base/ports.ts'
@@ -19,6 +18,7 @@ import { checkDirectories, type Identities, lockExistingDirectories } from './lo
 import { environmentName, loadServerConfig } from './server-properties.ts'
 import { type ServerArguments, sourcesOf } from './server-sources.ts'
 import { clusterNameIn } from '../config/tables/cluster-name.ts'
+import { pathExists } from './system/files.ts'
 
 export interface SurvivorReport {
   readonly clusterId: string
@@ -55,7 +55,7 @@ export class Survivor {
 
   /** @throws StartProblem, DiskError */
   constructor(ports: Ports, given: ServerArguments, environment: Environment) {
-    const { path, variables, overrides } = sourcesOf(given, environment, existsSync, ports.log)
+    const { path, variables, overrides } = sourcesOf(given, environment, pathExists, ports.log)
     const config = loadServerConfig(path, overrides, ports.log, variables)
     this.ports = ports
     this.config = config

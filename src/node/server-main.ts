@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import type { Log, Ports } from '../base/ports.ts'
 import type { NodeId } from '../base/units.ts'
 import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
@@ -12,6 +11,7 @@ import { maybeCheckVolumes } from './image/check-volumes.ts'
 import { withListenerPorts } from './listener-ports.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { fail, failOnUncaughtErrors, handleSignals, stopNode } from './process-lifecycle.ts'
+import { pathExists } from './system/files.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
 import { clusterIdOfEnsemble } from './parts.ts'
@@ -37,7 +37,7 @@ export async function runServer(given: ServerArguments, brokers?: number | typeo
     const ports = systemPorts(log)
     // The supervisor has logged the warnings about the configuration.
     const configLog: Log = child === null ? log : { write: () => {} }
-    const sources = sourcesOf(given, process.env, existsSync, configLog)
+    const sources = sourcesOf(given, process.env, pathExists, configLog)
     const count = new Map(brokers === undefined ? [] : [[serverBrokersKey, String(brokers)]])
     const load = (properties: ReadonlyMap<string, string>): ServerConfig => loadWith(sources, new Map([...count, ...properties]), configLog)
     const configured = load(new Map())

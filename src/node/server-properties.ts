@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import type { Log } from '../base/ports.ts'
 import { imageRootOf, impliedListeners, type VariableEntry } from '../config/environment.ts'
@@ -19,6 +18,7 @@ import { misreadDirectories } from './misread-directories.ts'
 import { readPropertiesFile } from './properties-file.ts'
 import { memoryLimitKey } from '../config/memory-plan.ts'
 import { containerMemoryBytes } from './system/container-memory.ts'
+import { pathExists } from './system/files.ts'
 
 /** Stands for the file in messages about a node that has none. */
 export const environmentName = 'the environment'
@@ -113,7 +113,7 @@ function withDataDirectory(entries: readonly PropertyEntry[]): readonly Property
   if (entries.some(({ name }) => name === 'log.dirs' || name === 'log.dir')) return entries
   const metadataLogDir = entries.findLast(({ name }) => name === 'metadata.log.dir')?.value
   const root = imageRootOf(process.env)
-  const value = root === null ? localLogDirectory(process.env, kafkaLogDirectory, existsSync) : findDataDirectory(root, metadataLogDir)
+  const value = root === null ? localLogDirectory(process.env, kafkaLogDirectory, pathExists) : findDataDirectory(root, metadataLogDir)
   return [...entries, { name: 'log.dirs', value, line: 0 }]
 }
 

@@ -28,7 +28,7 @@ export function readUserFile(path: string, subject: string): Buffer {
   try {
     return readFileSync(path)
   } catch (error) {
-    throw usageProblem(`Cannot read ${subject}: ${messageOf(error)}.`)
+    throw Object.assign(usageProblem(`Cannot read ${subject}: ${messageOf(error)}.`), { cause: error })
   }
 }
 

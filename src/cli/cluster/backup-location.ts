@@ -1,5 +1,5 @@
 // Opens the directory or bucket of a backup command, and recognizes a location that is meant for another command.
-import { existsSync, lchownSync, mkdirSync, statSync } from 'node:fs'
+import { lchownSync, mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { catalogFolder } from '../../admin/backup/keys.ts'
@@ -12,6 +12,7 @@ import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { foreignOwnerOf } from '../../node/directory-owners.ts'
 import { openBackupStore } from '../../node/object-store/open.ts'
+import { pathExists, unlessMissing } from '../../node/system/files.ts'
 import { CommandError, type Context } from './context.ts'
 import { readStoreConfig, type StoreFlags } from './store-config.ts'
 
@@ -72,7 +73,7 @@ export async function prepareLocation(
 }
 
 export function lacksDirectory({ url }: ObjectStore): boolean {
-  return url.startsWith('file:') && !existsSync(fileURLToPath(url))
+  return url.startsWith('file:') && !pathExists(fileURLToPath(url))
 }
 
 /** Creates only the last directory of the path, so that a missing mount is more often an error than a backup on the wrong disk. */
@@ -90,7 +91,7 @@ function maybeCreateDirectory(context: Context, { url }: ObjectStore): void {
     context.note(`Created the directory ${path}.`)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : null
-    if (code === 'EEXIST' && statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return
+    if (code === 'EEXIST' && unlessMissing(() => statSync(path))?.isFile() !== true) return
     const cause = code === 'ENOENT' ? `${dirname(path)} does not exist. Create or mount it` : messageOf(error)
     throw new CommandError(`Cannot create the directory ${path}: ${cause}.`)
   }

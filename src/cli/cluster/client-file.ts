@@ -1,6 +1,6 @@
 // The file of `user create --client-file`: the Java properties with which an application connects as that user.
 import { randomBytes } from 'node:crypto'
-import { lstatSync, renameSync, rmSync, statSync } from 'node:fs'
+import { lstatSync, renameSync, statSync } from 'node:fs'
 import { describeCluster } from '../../admin/cluster.ts'
 import { saslMechanismsOf } from '../../admin/doctor/address-probe.ts'
 import { addressOf } from '../../base/address.ts'
@@ -9,6 +9,7 @@ import type { TlsSettings } from '../../base/tls-settings.ts'
 import { loginModules } from '../../config/jaas-lookup.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import type { ScramMechanism } from '../../network/security/sasl/scram-keys.ts'
+import { removeFile, unlessMissing } from '../../node/system/files.ts'
 import { loadTrusted } from '../../node/tls/credentials.ts'
 import { replaceFile } from '../deploy/files.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -56,11 +57,11 @@ export async function writeClientFile(file: ClientFile, password: string, setPas
   try {
     await setPassword()
   } catch (error) {
-    rmSync(staged, { force: true })
+    removeFile(staged)
     throw error
   }
   try {
-    if (!file.exists && lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw new Error('another program has created it')
+    if (!file.exists && unlessMissing(() => lstatSync(path)) !== null) throw new Error('another program has created it')
     renameSync(staged, path)
   } catch (error) {
     throw new CommandError(`The password is set, but ${path} cannot be written: ${messageOf(error)}. The client file is ${staged}.`)
@@ -69,11 +70,11 @@ export async function writeClientFile(file: ClientFile, password: string, setPas
 
 /** Returns whether the file exists. */
 function checkTarget({ flags, client }: Context, path: string, user: string): boolean {
-  const target = lstatSync(path, { throwIfNoEntry: false, bigint: true })
+  const target = unlessMissing(() => lstatSync(path, { bigint: true }))
   if (/^-?$|[/\\]$/.test(path) || target?.isFile() === false)
     throw usageError(`--client-file must name a regular file, and '${path}' does not. Nothing was changed.`)
-  if (target === undefined) return false
-  const own = statSync(flags.commandConfig ?? '', { throwIfNoEntry: false, bigint: true })
+  if (target === null) return false
+  const own = unlessMissing(() => statSync(flags.commandConfig ?? '', { bigint: true }))
   const login = client.options.security?.sasl
   const isOwnUser = login?.mechanism !== 'OAUTHBEARER' && login?.username === user
   if (own?.ino === target.ino && own.dev === target.dev && !isOwnUser)

@@ -1,10 +1,10 @@
 // The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
+import { isReachable } from '../../node/system/files.ts'
 import { parseDuration, parseNodeId, parsePartitions } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 
@@ -109,7 +109,7 @@ export function maybeUseClientConfig(command: Command): void {
   const { cluster, ssh, offline } = command.opts<{ cluster?: string; ssh?: string; offline?: boolean }>()
   if (cluster === undefined || ssh || command.getOptionValueSource('commandConfig') === 'cli') return
   const path = join(cluster, 'admin', 'client.properties')
-  if (existsSync(path) || !existsSync(join(cluster, 'admin'))) command.setOptionValue('commandConfig', path)
+  if (isReachable(path) || !isReachable(join(cluster, 'admin'))) command.setOptionValue('commandConfig', path)
   else if (offline !== true) command.error(`error: ${path} is missing, as in a git checkout. Pass --ssh HOST or --command-config FILE.`)
 }
 

@@ -1,5 +1,4 @@
 // Shared by the commands that change the directory of `odradek deploy init`.
-import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describeCluster } from '../../admin/cluster.ts'
 import { DiskError } from '../../base/ports.ts'
@@ -7,6 +6,8 @@ import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
 import { StartProblem } from '../../node/exit-codes.ts'
 import { type FileLock, lockFile } from '../../node/system/directory-lock.ts'
+import { systemErrorText } from '../../node/system/file-errors.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { adminFolderName, type ClusterDescription, readDescription } from '../deploy/description.ts'
 import { CommandError, type Context } from './context.ts'
 import { waitFor } from './wait.ts'
@@ -64,13 +65,14 @@ export function usualDirectories(context: Pick<Context, 'flags' | 'note'>): stri
   const { commandConfig } = context.flags
   return [...new Set([...(commandConfig ? [join(dirname(commandConfig), '..')] : []), 'cluster'])].filter((directory) => {
     const path = join(directory, adminFolderName, 'cluster.json')
-    if (!existsSync(path)) return false
     try {
+      if (!pathExists(path)) return false
       readDescription(path)
       return true
     } catch (error) {
-      if (!(error instanceof StartProblem)) throw error
-      context.note(`Ignoring ${directory}. ${error.message}`)
+      const problem = error instanceof StartProblem ? error.message : systemErrorText(error)
+      if (problem === null) throw error
+      context.note(`Ignoring ${directory}. ${problem}`)
       return false
     }
   })

@@ -1,6 +1,7 @@
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
+import { systemErrorText } from '../../node/system/file-errors.ts'
 import { type ClusterFlags, defaultBootstrap } from './command.ts'
 import { CommandError, Context } from './context.ts'
 import { escapeText } from './output.ts'
@@ -66,7 +67,7 @@ export async function openContext(
 function messageOf(error: unknown, { commandConfig = '' }: ClusterFlags): string {
   if (hasCode(error, 'WRONG_PROTOCOL', 'AUTHENTICATION_FAILED'))
     return `${error.message} ${commandConfig === '' ? 'Pass TLS and SASL settings with --command-config.' : `Check the settings in ${commandConfig}.`}`
-  return error instanceof Error ? error.message : String(error)
+  return systemErrorText(error) ?? (error instanceof Error ? error.message : String(error))
 }
 
 function statusOf(error: unknown): number {

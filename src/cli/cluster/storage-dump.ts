@@ -1,10 +1,10 @@
 // `odradek storage dump`: the records of segment files, without a broker.
-import { existsSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { recordJsonLine } from '../../admin/records/record-json.ts'
 import { batchRecords } from '../../client/records/batch-records.ts'
 import { journalFileName } from '../../log/journal/files.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { batchHeaderBytes, batchSizeAt, readBatchHeader } from '../../protocol/records/batch-header.ts'
 import { CommandError, type Context } from './context.ts'
@@ -13,7 +13,7 @@ const decompressedBytesMax = 2 ** 31 - 1
 
 export async function dump(context: Context, paths: readonly string[]): Promise<void> {
   for (const directory of new Set(paths.map((it) => resolve(it, '..', '..')))) {
-    if (existsSync(resolve(directory, journalFileName)))
+    if (pathExists(resolve(directory, journalFileName)))
       context.note(`${directory} has a journal. After a power loss, records may be missing until you run "odradek storage replay-journal".`)
   }
   for (const path of paths) {

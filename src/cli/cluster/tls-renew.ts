@@ -1,8 +1,8 @@
-import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type NodeTls, readTlsStatus } from '../../admin/tls-status.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { pathExists, removeFile } from '../../node/system/files.ts'
 import { summaryOf } from '../../node/tls/certificate-summary.ts'
 import {
   type Authority,
@@ -107,7 +107,7 @@ async function replaceExpiredCa(
     const { description, tls, next } = readDeployment(flags)
     const ca = endOf(tls.ca) < Date.now() ? (next ?? createAuthority(description.clusterId)) : tls.ca
     const written = writeFolders(context, flags, description, { ...tls, ca, trusted: ca.chain }, [])
-    rmSync(adminPath(flags, 'next-ca.key'), { force: true })
+    removeFile(adminPath(flags, 'next-ca.key'))
     return written
   })
   context.print({ step: 'finish', folders, isComplete: false }, () => [
@@ -163,7 +163,7 @@ async function takeStep(context: Context, flags: RenewFlags, deployment: Deploym
 function hasFinishedFolders({ cluster }: RenewFlags, { description, tls }: Deployment, absent: readonly NodeDescription[]): boolean {
   return description.nodes.every((node) => {
     const path = join(cluster, folderNameOf(node.host), 'ca.pem')
-    return absent.includes(node) || !existsSync(path) || readCertificates(path).every((it) => it.raw.equals(tls.ca.chain[0].raw))
+    return absent.includes(node) || !pathExists(path) || readCertificates(path).every((it) => it.raw.equals(tls.ca.chain[0].raw))
   })
 }
 
@@ -193,7 +193,7 @@ function readDeployment(flags: RenewFlags): Deployment {
   if (tls === null) throw usageError(`The cluster in ${flags.cluster} was created with --insecure, so it has no certificates.`)
   const path = adminPath(flags, 'next-ca.key')
   const description = withFormerAddresses(stored, withNames(stored, flags))
-  const next = existsSync(path) ? readAuthority(path) : null
+  const next = pathExists(path) ? readAuthority(path) : null
   // Otherwise the old CA would count as the new one, and "finish" would keep it.
   if (next === null && endOf(tls.ca) > Date.now() && tls.trusted.findLast(isOwnAuthority)?.raw.equals(tls.ca.chain[0].raw) === false)
     throw usageError(
@@ -255,7 +255,7 @@ function writeStep(
   if (step === 'issue') tls = { ...before, ca: next ?? before.ca }
   if (step === 'finish') tls = { ...before, trusted: [before.ca.chain[0]] }
   writeCluster(flags.cluster, { description, tls })
-  if (step !== 'trust') rmSync(nextPath, { force: true })
+  if (step !== 'trust') removeFile(nextPath)
   return tls
 }
 
@@ -273,6 +273,6 @@ function writeFolders(
   for (const { id, host } of absent) context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
   const nodes = description.nodes.filter((node) => !absent.some((it) => it.directoryId === node.directoryId))
   // In a checkout, a new server.properties would withdraw the edits that the hosts keep.
-  const hadConfig = ({ host }: NodeDescription) => description.version < 3 || existsSync(join(cluster, folderNameOf(host), generatedName))
+  const hadConfig = ({ host }: NodeDescription) => description.version < 3 || pathExists(join(cluster, folderNameOf(host), generatedName))
   return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node, hadConfig(node) ? new Map() : null))
 }

@@ -1,9 +1,9 @@
 // The directory that `odradek deploy init` creates: one folder for each host, and `admin`.
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { authorityText, certificatesText, endOf, readAuthority, readCertificates } from './authority.ts'
 import type { CaFlags } from './certificate-options.ts'
 import {
@@ -60,7 +60,7 @@ export function descriptionPathOf(directory: string): string {
 
 export function readSecrets(directory: string): { credentials: ClusterDescription['credentials']; settings: Secrets } {
   const path = join(directory, adminFolderName, secretsName)
-  return existsSync(path) ? readJson(path, secretsSchema, 'the secrets of the cluster') : { credentials: [], settings: {} }
+  return pathExists(path) ? readJson(path, secretsSchema, 'the secrets of the cluster') : { credentials: [], settings: {} }
 }
 
 /** Resolves the secrets that the directory or `known` has. @throws StartProblem */
@@ -95,7 +95,7 @@ export function readCluster(directory: string, flags?: CaFlags): Cluster {
   const description = { ...stored, publicCa: files }
   if (!description.isSecure) return { description, tls: null }
   const [keyPath, trustPath] = [join(admin, 'ca.key'), join(admin, 'node-ca.pem')]
-  if (!existsSync(keyPath))
+  if (!pathExists(keyPath))
     throw usageProblem(
       `${keyPath} is missing, and a new certificate needs it. git ignores it, so copy it from the complete directory or a backup. If it is lost, run "odradek recover directory --from HOST" to its end, which replaces the CA.`,
     )
@@ -161,10 +161,10 @@ export function writeFolder(directory: string, { host }: NodeDescription, files:
   const path = join(directory, folderNameOf(host))
   const archive = join(directory, adminFolderName, archiveName)
   const fill = (folder: string): void => {
-    if (existsSync(archive)) linkFile(archive, join(folder, archiveName))
+    if (pathExists(archive)) linkFile(archive, join(folder, archiveName))
     updateFolder(folder, files)
   }
-  if (existsSync(path)) fill(path)
+  if (pathExists(path)) fill(path)
   else createDirectory(path, fill)
   return path
 }
@@ -186,7 +186,7 @@ export function readFolderConfig(directory: string, node: NodeDescription): Fold
 /** The manifest is written last, so a folder that has the node's manifest is complete. */
 export function hasHostFolder(directory: string, { host, directoryId }: NodeDescription): boolean {
   const path = join(directory, folderNameOf(host), manifestName)
-  return existsSync(path) && readManifest(path).directoryId === directoryId
+  return pathExists(path) && readManifest(path).directoryId === directoryId
 }
 
 function clientTrustOf({ publicCa, trusted }: ClusterTls): string {

@@ -2,23 +2,21 @@
 import { randomBytes } from 'node:crypto'
 import {
   closeSync,
-  existsSync,
   fchmodSync,
   fchownSync,
   fsyncSync,
   linkSync,
-  mkdirSync,
   mkdtempSync,
   openSync,
   readFileSync,
   realpathSync,
   renameSync,
   rmdirSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { makeDirectories, pathExists, removeFile, removeTree } from '../../node/system/files.ts'
 import { decodeText } from '../../node/user-files.ts'
 
 /** File contents by name. */
@@ -43,7 +41,7 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o600
     renameSync(temporary, path)
   } finally {
     closeSync(fd)
-    rmSync(temporary, { force: true })
+    removeFile(temporary)
   }
   syncDirectory(dirname(path))
 }
@@ -51,21 +49,21 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o600
 /** The file's text with LF as the line end, or null if it is missing. */
 export function textIn(...parts: string[]): string | null {
   const path = join(...parts)
-  return existsSync(path) ? decodeText(path, readFileSync(path)) : null
+  return pathExists(path) ? decodeText(path, readFileSync(path)) : null
 }
 
 /** Line ends count only in a script, because git may convert them. */
 export function hasContent(path: string, content: string | Buffer): boolean {
   if (typeof content === 'string' && basename(path) !== installScriptName) return textIn(path) === content
-  return existsSync(path) && readFileSync(path).equals(Buffer.from(content))
+  return pathExists(path) && readFileSync(path).equals(Buffer.from(content))
 }
 
 /** Replaces the files that differ, in their order. A file keeps its mode and its group, and a symbolic link stays one. */
 export function updateFolder(path: string, folder: Folder): void {
-  mkdirSync(path, { recursive: true, mode: 0o700 })
+  makeDirectories(path, 0o700)
   for (const [name, content] of Object.entries(folder)) {
     const file = join(path, name)
-    if (!existsSync(file)) replaceFile(file, content, name === installScriptName ? 0o700 : 0o600)
+    if (!pathExists(file)) replaceFile(file, content, name === installScriptName ? 0o700 : 0o600)
     else if (!hasContent(file, content)) {
       const { mode, uid, gid } = statSync(file)
       const owner = process.getuid?.() === 0 ? { uid, gid } : process.getgroups?.().includes(gid) === true ? { uid: -1, gid } : null
@@ -88,16 +86,16 @@ export function linkFile(source: string, path: string): void {
 
 /** Fills a hidden directory and renames it, so that `path` is complete or absent. Fails if `path` exists and is not empty. */
 export function createDirectory(path: string, fill: (temporary: string) => void): void {
-  mkdirSync(dirname(path), { recursive: true })
+  makeDirectories(dirname(path))
   const temporary = mkdtempSync(join(dirname(path), '.odradek-incomplete-'))
   try {
     fill(temporary)
     syncDirectory(temporary)
     // Windows cannot rename over a directory, even an empty one.
-    if (process.platform === 'win32' && existsSync(path)) rmdirSync(path)
+    if (process.platform === 'win32' && pathExists(path)) rmdirSync(path)
     renameSync(temporary, path)
   } finally {
-    rmSync(temporary, { recursive: true, force: true })
+    removeTree(temporary)
   }
   syncDirectory(dirname(path))
 }

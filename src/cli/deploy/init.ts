@@ -1,6 +1,6 @@
 // `odradek deploy init`: describes a new cluster, and writes its directory.
 import { randomBytes } from 'node:crypto'
-import { existsSync, lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { hasKafkaDefaults } from '../../admin/kafka-defaults.ts'
@@ -16,6 +16,7 @@ import { usageProblem } from '../../node/exit-codes.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { readUserFile } from '../../node/user-files.ts'
 import type { Terminal } from '../cluster/terminal.ts'
 import type { Archive, Release } from './hosts/host.ts'
@@ -83,7 +84,7 @@ export function init(
   pinned: Archive | null = null,
 ): void {
   const out = resolve(flags.out)
-  if (existsSync(out) && (!lstatSync(out).isDirectory() || readdirSync(out).length > 0 || out === process.cwd()))
+  if (pathExists(out) && (!lstatSync(out).isDirectory() || readdirSync(out).length > 0 || out === process.cwd()))
     throw usageProblem(`${flags.out} already exists. Choose a new directory with --out, or add a host with "odradek node join".`)
   const password = generatePassword()
   const metricsPassword = generatePassword()

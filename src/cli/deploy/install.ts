@@ -1,9 +1,8 @@
 // `odradek node install`. All checks come before the first write. The manifest is written after the format, so an installed manifest
 // proves that the node had data, and an interrupted installation can be repeated. `install-decision.ts` decides what it may do.
-import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { assert, unreachable } from '../../base/assert.ts'
-import { messageOf } from '../../base/log-text.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { checkConfig } from '../../node/config-check.ts'
@@ -13,6 +12,8 @@ import { createDurably, directoriesOf, readIdentity } from '../../node/log-direc
 import { readProperties } from '../../node/properties-file.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { checkMounted, formatStorage } from '../../node/storage-format.ts'
+import { systemErrorText } from '../../node/system/file-errors.ts'
+import { pathExists, unlessMissing } from '../../node/system/files.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { readUserText } from '../../node/user-files.ts'
 import type { Terminal } from '../cluster/terminal.ts'
@@ -109,7 +110,7 @@ export async function runInstall(terminal: Terminal, folder: string, flags: Inst
     return await install(folder, flags, mainPath, (line) => void terminal.stdout.write(`${line}\n`), wrongHostWarning)
   } catch (error) {
     const { exitCode, message } = failureOf(error)
-    terminal.stderr.write(`${error instanceof Error && 'syscall' in error ? `Cannot install: ${messageOf(error)}.` : message}\n`)
+    terminal.stderr.write(`${systemErrorText(error) === null ? '' : 'Cannot install: '}${message}\n`)
     terminal.exit(exitCode)
     return null
   }
@@ -187,10 +188,10 @@ async function planOf(folder: string, prefix: string, flags: InstallFlags): Prom
   const manifest = readManifest(join(folder, manifestName))
   const target = join(prefix, configDirectory)
   const file = join(target, configName)
-  if (existsSync(join(target, tombstoneName(manifest.directoryId)))) throw refusal(uninstalledProblem)
-  const installed = existsSync(join(target, manifestName)) ? readManifest(join(target, manifestName)) : null
+  if (pathExists(join(target, tombstoneName(manifest.directoryId)))) throw refusal(uninstalledProblem)
+  const installed = pathExists(join(target, manifestName)) ? readManifest(join(target, manifestName)) : null
   // In a git checkout, "tls renew" writes folders without a configuration.
-  const hasOnlyKeys = installed?.directoryId === manifest.directoryId && !existsSync(join(folder, configName))
+  const hasOnlyKeys = installed?.directoryId === manifest.directoryId && !pathExists(join(folder, configName))
   const source = hasOnlyKeys ? file : join(folder, configName)
   const text = readUserText(source, 'the configuration')
   await checkFolder(folder, source, text)
@@ -243,10 +244,10 @@ function planFormat({ folder, manifest, prefix, target, file, source, text }: In
   const overrides = moved.map(({ name, value }) => `${name}=${value}`)
   const config = loadServerConfig(source, overrides, silentLog)
   if (config.nodeId !== manifest.nodeId) throw refusal(`${source} must have node.id=${manifest.nodeId}.`)
-  if (facts.installed === null && existsSync(file) && readFileSync(file, 'utf8') !== configText)
+  if (facts.installed === null && pathExists(file) && readFileSync(file, 'utf8') !== configText)
     throw refusal(`${file} exists, and was not installed from a folder. Move it away if no node uses it.`)
   // The installed node may keep its data in other directories than the folder's.
-  const earlier = facts.installed === null || !existsSync(file) ? config : loadServerConfig(file, [], silentLog)
+  const earlier = facts.installed === null || !pathExists(file) ? config : loadServerConfig(file, [], silentLog)
   const metadataDisks = [config, earlier].map((it) => diskAt(it.metadataLogDir, true))
   const obstacle = formatObstacle(facts, [...metadataDisks, ...directoriesOf(config).map((it) => diskAt(it, false))])
   if (obstacle === null) {
@@ -263,7 +264,7 @@ function planFormat({ folder, manifest, prefix, target, file, source, text }: In
 }
 
 function installedDirectories(file: string): readonly string[] {
-  return existsSync(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : []
+  return pathExists(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : []
 }
 
 function settingsUpdate(file: string, applied: string | null, wanted: string, isConfirmed: boolean): SettingsUpdate {
@@ -381,8 +382,8 @@ function writeFiles({ folder, manifest, target, config, change }: Plan, owner: O
   if (change.kind === 'format') createOwned(target, readers, owner === null ? 0o700 : 0o750)
   const changed = tlsFileNames.filter(
     (it) =>
-      existsSync(join(folder, it)) &&
-      !(existsSync(join(target, it)) && readFileSync(join(target, it)).equals(readFileSync(join(folder, it)))),
+      pathExists(join(folder, it)) &&
+      !(pathExists(join(target, it)) && readFileSync(join(target, it)).equals(readFileSync(join(folder, it)))),
   )
   for (const name of changed) write(name, readFileSync(join(folder, name)))
   if (change.kind === 'update') {
@@ -406,7 +407,7 @@ function writeFiles({ folder, manifest, target, config, change }: Plan, owner: O
 function checkOwnable(directory: string, user: string | null): void {
   // Windows has no user ids.
   const uid = user === null ? process.getuid?.() : userIdOf(user)
-  if (uid === undefined || !existsSync(directory) || statSync(directory).uid === uid) return
+  if (uid === undefined || !pathExists(directory) || statSync(directory).uid === uid) return
   if (readdirSync(directory).some((it) => it !== 'lost+found'))
     throw refusal(`${directory} is not empty, and belongs to another user. Choose an empty directory for log.dirs.`)
 }
@@ -426,7 +427,7 @@ function createOwned(directory: string, owner: Owner | null, mode: number): void
 
 function hasAncestorOf(owner: Owner, path: string): boolean {
   const parent = dirname(path)
-  return parent !== path && (statSync(parent, { throwIfNoEntry: false })?.uid === owner.uid || hasAncestorOf(owner, parent))
+  return parent !== path && (unlessMissing(() => statSync(parent))?.uid === owner.uid || hasAncestorOf(owner, parent))
 }
 
 function format(config: ServerConfig, { clusterId, directoryId, initialControllers, credentials }: Manifest, owner: Owner | null): void {

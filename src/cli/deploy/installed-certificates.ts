@@ -1,8 +1,8 @@
 // Compares the certificates that the nodes have loaded with those in the cluster's directory.
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeTls } from '../../admin/tls-status.ts'
 import type { CertificateSummary } from '../../base/tls-settings.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { summaryOf } from '../../node/tls/certificate-summary.ts'
 import { readCertificates } from './authority.ts'
 import { type ClusterDescription, folderNameOf } from './description.ts'
@@ -17,7 +17,7 @@ export function withFolderStates(nodes: readonly NodeTls[], directory: string, d
     const missing = ['node.pem', 'public.pem']
       .map((name) => join(directory, folderNameOf(host), name))
       .filter((path) => {
-        const [issued] = existsSync(path) ? readCertificates(path).map(summaryOf) : []
+        const [issued] = pathExists(path) ? readCertificates(path).map(summaryOf) : []
         return loaded.some((it) => it.subject === issued?.subject && it.fingerprint !== issued.fingerprint)
       })
     if (missing.length === 0) return node

@@ -1,6 +1,5 @@
 // Reads and writes the intended release and settings of a cluster. `admin/cluster.json` suffices, because the hosts keep everything that the
 // directory lacks: keys, secrets, the edits of the folders, and the release's files.
-import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { printable } from '../../base/log-text.ts'
 import { mistakeIn } from '../../config/unknown-names.ts'
@@ -8,6 +7,7 @@ import { withoutUnit } from '../../config/value-units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { readProperties } from '../../node/properties-file.ts'
 import { type PlacedProblem, readServerConfig } from '../../node/server-properties.ts'
+import { pathExists, removeFile } from '../../node/system/files.ts'
 import type { HostFiles, Release } from './hosts/host.ts'
 import {
   descriptionPathOf,
@@ -145,7 +145,7 @@ function editsOf(
   const folder = readFolderConfig(directory, node)
   // The conversion to version 3 gives each folder a base, so a file without one was not derived from this description.
   if (folder === null || (folder.base === null && description.version === 3)) {
-    if (existsSync(path)) warnings.push(`${path} is ignored. Put its edits into the node's "settings" in cluster.json, and delete it.`)
+    if (pathExists(path)) warnings.push(`${path} is ignored. Put its edits into the node's "settings" in cluster.json, and delete it.`)
     const edits = Object.entries(kept?.folderEdits[node.host] ?? {}).filter(
       ([name, value]) => node.settings?.[name] === undefined && value !== (settingsOf(generated).get(name) ?? null),
     )
@@ -256,7 +256,7 @@ export function writeIntent(directory: string, intent: Intent, known: LocalParts
   if (archive !== null && !hasContent(archivePath, archive)) replaceFile(archivePath, archive)
   if (intent.release === null && before.release)
     for (const folder of [adminFolderName, ...before.nodes.map((it) => folderNameOf(it.host))])
-      rmSync(join(directory, folder, archiveName), { force: true })
+      removeFile(join(directory, folder, archiveName))
   const nodes = before.nodes.map((it) => withOwnSettings(it, intent.hosts[it.host]))
   const description = { ...before, version: 3, release: intent.release, settings: intent.settings, nodes } as const
   writeDescription(directory, description, known?.secrets)
@@ -273,7 +273,7 @@ export function writeIntent(directory: string, intent: Intent, known: LocalParts
 /** The TLS files and node.json of the node's folder, if it has one. */
 export function storedFiles(directory: string, node: NodeDescription): HostFiles {
   const folder = join(directory, folderNameOf(node.host))
-  const names = hasHostFolder(directory, node) ? [...tlsFileNames, manifestName].filter((it) => existsSync(join(folder, it))) : []
+  const names = hasHostFolder(directory, node) ? [...tlsFileNames, manifestName].filter((it) => pathExists(join(folder, it))) : []
   return Object.fromEntries(names.map((it) => [it, textIn(folder, it) ?? '']))
 }
 

@@ -1,9 +1,9 @@
 // Plans, writes and removes the folder of a joining node.
-import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeId } from '../../base/units.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
+import { removeTree } from '../../node/system/files.ts'
 import { hasHostFolder, readCluster, readFolderConfig, writeFolder, writeHostFolder } from './cluster-directory.ts'
 import { type ClusterDescription, folderNameOf, type NodeDescription, withOwnSettings } from './description.ts'
 import { textIn } from './files.ts'
@@ -83,7 +83,7 @@ export function cancelJoinFolder(directory: string, description: ClusterDescript
 
 /** An installation of this folder would start a second node with the same id. */
 export function removeFolder(directory: string, node: NodeDescription): void {
-  if (hasHostFolder(directory, node)) rmSync(join(directory, folderNameOf(node.host)), { recursive: true })
+  if (hasHostFolder(directory, node)) removeTree(join(directory, folderNameOf(node.host)))
 }
 
 export function currentConfig(directory: string, description: ClusterDescription, node: NodeDescription): string {

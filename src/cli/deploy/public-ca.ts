@@ -1,6 +1,6 @@
 // Finds the existing CA that signs the certificates that clients see. Its files stay outside the cluster's directory, and may move.
-import { existsSync } from 'node:fs'
 import { usageProblem } from '../../node/exit-codes.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { leadsTo } from '../../node/tls/certificates.ts'
 import { type Authority, caFilesOf, readAuthority, readCertificates } from './authority.ts'
 import type { CaFlags } from './certificate-options.ts'
@@ -16,7 +16,7 @@ export function readPublicCa(stored: CaFiles, trustPath: string, flags?: CaFlags
   const files = caFilesOf(flags ?? {}, stored)
   if (files === null) return { files, authority: null }
   if (stored === null) throw usageProblem('This cluster was created without --ca-cert, so it uses no existing CA. Leave out that option.')
-  const missing = Object.values(files).find((it) => it !== null && !existsSync(it))
+  const missing = Object.values(files).find((it) => it !== null && !pathExists(it))
   if (missing !== undefined) {
     const problem = usageProblem(
       `The CA's file ${missing} is missing. Pass its path to "tls renew" or "node join" with --ca-cert, --ca-key or --ca-key-password-file.`,

@@ -1,8 +1,9 @@
 // Takes a node out of the directory of `odradek deploy init`, and puts it back. Both can be interrupted and repeated.
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeId, Uuid } from '../../base/units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
+import { pathExists, removeTree } from '../../node/system/files.ts'
 import { readCluster, readDescriptionIn, writeCluster, writeHostFolder } from './cluster-directory.ts'
 import { adminFolderName, folderNameOf } from './description.ts'
 import { type Folder, updateFolder } from './files.ts'
@@ -24,8 +25,7 @@ export function retireNode(directory: string, id: NodeId): void {
     writeCluster(directory, { description: { ...description, nodes, removedNodes: removed }, tls: null })
   }
   const host = (member ?? removedNodes.find((it) => it.id === id))?.host
-  if (host !== undefined && !nodes.some((it) => it.host === host))
-    rmSync(join(directory, folderNameOf(host)), { recursive: true, force: true })
+  if (host !== undefined && !nodes.some((it) => it.host === host)) removeTree(join(directory, folderNameOf(host)))
 }
 
 /** Returns false if the node is not retired. `directoryId` is that of a new disk. @throws StartProblem */
@@ -45,7 +45,7 @@ export function restoreNode(directory: string, id: NodeId, directoryId?: Uuid): 
   const cluster = { description: { ...description, ...members }, tls }
   updateFolder(writeHostFolder(directory, cluster, node), settingsIn(keptSettingsOf(directory, id)))
   writeCluster(directory, cluster)
-  rmSync(keptSettingsOf(directory, id), { recursive: true, force: true })
+  removeTree(keptSettingsOf(directory, id))
   return true
 }
 
@@ -54,6 +54,6 @@ function keptSettingsOf(directory: string, id: NodeId): string {
 }
 
 function settingsIn(folder: string): Folder {
-  const names = existsSync(folder) ? readdirSync(folder).filter((it) => it.endsWith('.properties')) : []
+  const names = pathExists(folder) ? readdirSync(folder).filter((it) => it.endsWith('.properties')) : []
   return Object.fromEntries(names.map((it) => [it, readFileSync(join(folder, it))]))
 }

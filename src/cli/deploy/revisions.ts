@@ -4,10 +4,12 @@
 // only a revision that it lists, so a copy of the directory that missed a change cannot undo it, whatever its clock shows.
 // A git checkout has no revisions. Its folders are accepted if they are newer, and have the newest CA that the host trusts.
 // The id of a revision is the manifest's `writtenAt`, because release 0.5.0 installs that field and drops unknown ones.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { CertificateSummary } from '../../base/tls-settings.ts'
 import { StartProblem } from '../../node/exit-codes.ts'
+import { isMissing, systemCodeOf } from '../../node/system/file-errors.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { summaryOf } from '../../node/tls/certificate-summary.ts'
 import { readPem } from '../../node/tls/pem.ts'
 import { isOwnAuthority } from './authority.ts'
@@ -87,18 +89,18 @@ export function nextRevision(
 /** The folders count too, because release 0.5.0 writes them without recording a revision. Without any, the directory is like a checkout. */
 function readRevisions(directory: string): number[] {
   const path = join(directory, adminFolderName, revisionsName)
-  const recorded = existsSync(path) ? (readFileSync(path, 'utf8').match(/\d+/g) ?? []).map(Number) : []
-  const manifests = (existsSync(directory) ? readdirSync(directory) : []).map((it) => join(directory, it, manifestName))
+  const recorded = pathExists(path) ? (readFileSync(path, 'utf8').match(/\d+/g) ?? []).map(Number) : []
+  const manifests = (pathExists(directory) ? readdirSync(directory) : []).map((it) => join(directory, it, manifestName))
   const written = manifests.flatMap((it) => unlessDamaged(() => readManifest(it))?.writtenAt ?? [])
   return written.length === 0 ? [] : [...recorded, ...written.sort((a, b) => b - a)]
 }
 
-/** Null if a file of the cluster directory is missing or invalid. */
+/** Null if a file of the cluster directory is missing or invalid. A failed read shows neither, and throws. */
 export function unlessDamaged<T>(read: () => T): T | null {
   try {
     return read()
   } catch (error) {
-    if (error instanceof StartProblem) return null
+    if (error instanceof StartProblem && (systemCodeOf(error.cause) === null || isMissing(error.cause))) return null
     throw error
   }
 }

@@ -1,8 +1,8 @@
 // The service user and the systemd unit of an installed node.
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { exitCodes, StartProblem, usageProblem } from '../../node/exit-codes.ts'
+import { pathExists } from '../../node/system/files.ts'
 import type { Owner } from './files.ts'
 
 export const unitFile = '/etc/systemd/system/odradek.service'
@@ -23,7 +23,7 @@ export interface Service {
 
 /** The test of sd_booted(3). */
 export function hasSystemd(root = '/'): boolean {
-  return existsSync(join(root, 'run/systemd/system'))
+  return pathExists(join(root, 'run/systemd/system'))
 }
 
 /** @throws StartProblem */

@@ -1,5 +1,5 @@
 // `odradek dev --fresh` deletes an earlier run's data. No broker runs, so its records are counted from the segment files.
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isHarmless, lossOf, type LossPart, type RecordLoss } from '../../admin/loss/record-loss.ts'
@@ -9,6 +9,7 @@ import { parsePartitionName } from '../../log/directory-names.ts'
 import { segmentBases } from '../../log/segments/leftovers.ts'
 import { segmentName } from '../../log/segments/segment.ts'
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { isInternalTopic } from '../../protocol/internal-topics.ts'
 import { batchHeaderBytes, lastOffsetAt, lengthAtByte, recordsLogOverhead } from '../../protocol/records/batch-header.ts'
 import type { ClusterFlags } from '../cluster/command.ts'
@@ -45,9 +46,9 @@ async function countEarlierRun(directory: string): Promise<RecordLoss> {
 
 /** Each partition counts with its longest replica. */
 async function partsIn(directory: string): Promise<LossPart[]> {
-  const namesIn = (path: string): string[] => (existsSync(path) ? readdirSync(path).sort() : [])
+  const namesIn = (path: string): string[] => (pathExists(path) ? readdirSync(path).sort() : [])
   // The remote store may have the records below the first local segment.
-  const isTiered = existsSync(join(directory, storeDirectory))
+  const isTiered = pathExists(join(directory, storeDirectory))
   const parts = new Map<string, LossPart>()
   for (const node of namesIn(directory).filter((it) => /^node-\d+$/.test(it))) {
     for (const name of namesIn(join(directory, node, 'log'))) {

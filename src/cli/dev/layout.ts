@@ -1,4 +1,4 @@
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { counted } from '../../admin/counted.ts'
@@ -8,6 +8,7 @@ import { developmentPreset } from '../../config/development-preset.ts'
 import { schemaRegistryPrefix } from '../../config/schema-registry-settings.ts'
 import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
+import { makeDirectories, pathExists, removeFile, removeTree, unlessMissing } from '../../node/system/files.ts'
 import { closeDirectory } from '../../node/system/private-directory.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import {
@@ -109,7 +110,7 @@ export function layOut(options: LayoutOptions, publicHosts: readonly string[] = 
 
   function release(): void {
     lock.release()
-    if (options.memory) rmSync(directory, { recursive: true, force: true })
+    if (options.memory) removeTree(directory)
   }
 }
 
@@ -126,7 +127,7 @@ export async function secureLayout(layout: Layout, set: readonly string[]): Prom
 
 /** Whether the data directory has been started with `--secure`. */
 export function wasSecured(layout: Pick<Layout, 'directory'>): boolean {
-  return existsSync(join(layout.directory, securityDirectory, 'secrets.json'))
+  return pathExists(join(layout.directory, securityDirectory, 'secrets.json'))
 }
 
 /** Returns the store's URL. */
@@ -138,7 +139,7 @@ function createStore(directory: string): string {
 
 function nodeLayout(directory: string, options: LayoutOptions, at: number): NodeLayout {
   const own = join(directory, `node-${at + 1}`)
-  mkdirSync(own, { recursive: true })
+  makeDirectories(own)
   closeDirectory(own)
   return {
     id: at + 1,
@@ -165,12 +166,12 @@ function openDirectory(data: string): string {
   if (directory.includes(','))
     throw new LayoutProblem(`${directory} contains a comma, which log.dirs treats as a separator. Choose another directory with --data.`)
   try {
-    mkdirSync(directory, { recursive: true })
+    makeDirectories(directory)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     throw new LayoutProblem(`Cannot create or use the directory ${directory} (${code}). Choose another one with --data.`)
   }
-  if (existsSync(join(directory, 'meta.properties')))
+  if (pathExists(join(directory, 'meta.properties')))
     throw new LayoutProblem(
       `${directory} is the log directory of one node, not a data directory of 'odradek dev'. Choose another directory with --data.`,
     )
@@ -219,7 +220,7 @@ export function formatOf(layout: Layout): Format {
 
 function clusterIdIn(directory: string): string | null {
   const file = join(directory, 'meta.properties')
-  if (!existsSync(file)) return null
+  if (!pathExists(file)) return null
   return /^cluster\.id=(.+)$/m.exec(readFileSync(file, 'utf8'))?.[1]?.trim() ?? null
 }
 
@@ -227,7 +228,7 @@ function clusterIdIn(directory: string): string | null {
 function isAbandoned(directory: string): boolean {
   if (readClusterFile(directory)?.isTemporary !== true || !isStaleLock(join(directory, lockName))) return false
   const nodeLocks = readdirSync(directory).map((name) => join(directory, name, 'log', '.lock'))
-  return nodeLocks.every((path) => !existsSync(path) || isStaleLock(path))
+  return nodeLocks.every((path) => !pathExists(path) || isStaleLock(path))
 }
 
 const clusterFileName = 'cluster.json'
@@ -237,7 +238,7 @@ const gitignoreName = '.gitignore'
 /** Keeps logs and secrets out of the user's repository. The directory may hold the user's files too, so the pattern is not `*`. */
 function maybeWriteGitignore(directory: string): void {
   const file = join(directory, gitignoreName)
-  if (existsSync(file)) return
+  if (pathExists(file)) return
   const names = [gitignoreName, clusterFileName, lockName, 'node-[0-9]*', ensembleDirectory, securityDirectory, storeDirectory]
   writeFileSync(file, `# Created by 'odradek dev'.\n${names.map((name) => `/${name}\n`).join('')}`)
 }
@@ -262,18 +263,19 @@ function removeEarlierData(directory: string): void {
       `${directory} was not created by 'odradek dev' (it has no ${clusterFileName}), so --fresh will not empty it. Choose another directory with --data.`,
     )
   }
-  for (let id = 1; id <= content.nodes; id += 1) rmSync(join(directory, `node-${id}`), { recursive: true, force: true })
-  rmSync(join(directory, ensembleDirectory), { recursive: true, force: true })
-  if (content.hasStore === true) rmSync(join(directory, storeDirectory), { recursive: true, force: true })
-  if (wasSecured({ directory })) rmSync(join(directory, securityDirectory), { recursive: true, force: true })
-  rmSync(join(directory, clusterFileName), { force: true })
+  for (let id = 1; id <= content.nodes; id += 1) removeTree(join(directory, `node-${id}`))
+  removeTree(join(directory, ensembleDirectory))
+  if (content.hasStore === true) removeTree(join(directory, storeDirectory))
+  if (wasSecured({ directory })) removeTree(join(directory, securityDirectory))
+  removeFile(join(directory, clusterFileName))
 }
 
 function readClusterFile(directory: string): ClusterFile | null {
   const file = join(directory, clusterFileName)
-  if (!existsSync(file)) return null
+  const text = unlessMissing(() => readFileSync(file, 'utf8'))
+  if (text === null) return null
   try {
-    const content = JSON.parse(readFileSync(file, 'utf8')) as Partial<ClusterFile> | null
+    const content = JSON.parse(text) as Partial<ClusterFile> | null
     if (Number.isInteger(content?.nodes)) return content as ClusterFile
   } catch {
     // Reported below.

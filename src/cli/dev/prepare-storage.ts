@@ -1,9 +1,9 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/ports.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { intendedKey } from '../../config/unknown-names.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
+import { pathExists } from '../../node/system/files.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { formatStorage } from '../../node/storage-format.ts'
@@ -32,7 +32,7 @@ function rejectMisspelledKeys(properties: ConfigLayer): void {
 /** Formats the log directories that are not formatted yet. They get the cluster id of the formatted ones, or a new id. */
 export function prepareStorage(layout: Layout): void {
   const { clusterId: known } = formatOf(layout)
-  const missing = layout.nodes.filter((place) => !existsSync(join(place.directory, 'log', 'meta.properties')))
+  const missing = layout.nodes.filter((place) => !pathExists(join(place.directory, 'log', 'meta.properties')))
   if (missing.length === 0) return
   const ports = systemPorts(silentLog)
   const clusterId = known ?? ports.entropy.uuid()

@@ -1,9 +1,10 @@
 // The `security` directory of `odradek dev --secure`: the generated secrets, and settings files for clients.
 import { X509Certificate } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { adminUser, clientMechanism, generateSecrets, type Secrets, securedProtocol } from '../../node/generated-security.ts'
+import { makeDirectories, removeFile, unlessMissing } from '../../node/system/files.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 export const securityDirectory = 'security'
@@ -24,7 +25,7 @@ export interface SecureFiles {
 /** Replaces the file, so that it has mode 0600 whatever mode it had, and is never seen half-written. */
 export function writePrivateFile(path: string, text: string): void {
   const temporary = `${path}.tmp`
-  rmSync(temporary, { force: true })
+  removeFile(temporary)
   writeFileSync(temporary, text, { mode: 0o600 })
   renameSync(temporary, path)
 }
@@ -36,7 +37,7 @@ export function escapeProperty(value: string): string {
 /** Reuses the secrets of an earlier run. `hosts` are the advertised hosts, which the certificate must cover. */
 export async function writeSecureFiles(dataDirectory: string, bootstrap: string, hosts: readonly string[]): Promise<SecureFiles> {
   const directory = join(dataDirectory, securityDirectory)
-  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  makeDirectories(directory, 0o700)
   const write = (name: string, lines: readonly string[]): string => {
     writePrivateFile(join(directory, name), `${lines.join('\n')}\n`)
     return join(directory, name)
@@ -69,9 +70,10 @@ export async function writeSecureFiles(dataDirectory: string, bootstrap: string,
 }
 
 function readSecrets(path: string): Secrets | null {
-  if (!existsSync(path)) return null
+  const text = unlessMissing(() => readFileSync(path, 'utf8'))
+  if (text === null) return null
   try {
-    const secrets = JSON.parse(readFileSync(path, 'utf8')) as Secrets
+    const secrets = JSON.parse(text) as Secrets
     if (secretNames.every((name) => typeof secrets[name] === 'string') && new X509Certificate(secrets.certificate).validTo !== '')
       return secrets
   } catch {

@@ -1,14 +1,15 @@
 // The data directories of `odradek dev --memory`.
-import { closeSync, existsSync, lstatSync, mkdtempSync, openSync, readdirSync, rmSync } from 'node:fs'
+import { closeSync, lstatSync, mkdtempSync, openSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isReachable, pathExists, removeTree } from '../../node/system/files.ts'
 import { tryKernelLock } from '../../node/system/kernel-lock.ts'
 import { hasRunningOwner } from '../../node/system/pid-file.ts'
 
 const prefix = 'odradek-memory-'
 
 export function temporaryRoot(): string {
-  return existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
+  return isReachable('/dev/shm') ? '/dev/shm' : tmpdir()
 }
 
 export function createTemporaryDirectory(root: string): string {
@@ -23,7 +24,7 @@ export function removeAbandoned(root: string, isAbandoned: (directory: string) =
         const directory = join(root, name)
         const stats = lstatSync(directory)
         const isOwn = stats.isDirectory() && (uid === undefined || stats.uid === uid)
-        if (isOwn && isAbandoned(directory)) rmSync(directory, { recursive: true, force: true })
+        if (isOwn && isAbandoned(directory)) removeTree(directory)
       })
     }
   })
@@ -34,7 +35,7 @@ export function isStaleLock(path: string): boolean {
   const fd = openSync(path, 'r+')
   try {
     // A holder that stops deletes the file before it unlocks it.
-    return tryKernelLock(fd) === 'locked' && !hasRunningOwner(fd) && existsSync(path)
+    return tryKernelLock(fd) === 'locked' && !hasRunningOwner(fd) && pathExists(path)
   } finally {
     closeSync(fd)
   }

@@ -1,5 +1,6 @@
-import { existsSync, readdirSync, statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { isReachable, unlessMissing } from '../../node/system/files.ts'
 
 /** A local ZooKeeper installation, used to start an ensemble. */
 export interface ZooKeeperInstall {
@@ -88,12 +89,12 @@ function checked(classPath: string): ZooKeeperInstall | { readonly problem: stri
 }
 
 function isDirectory(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
+  return unlessMissing(() => statSync(path))?.isDirectory() ?? false
 }
 
 /** The path of a program on the PATH, or undefined. */
 export function onPath(name: string, environment: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
   const directories = (environment['PATH'] ?? '').split(delimiter)
   const files = process.platform === 'win32' ? [`${name}.exe`, name] : [name]
-  return directories.flatMap((directory) => files.map((file) => join(directory, file))).find((path) => existsSync(path))
+  return directories.flatMap((directory) => files.map((file) => join(directory, file))).find((path) => isReachable(path))
 }

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdirSync, openSync, closeSync, writeFileSync } from 'node:fs'
+import { openSync, closeSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeDirectories } from '../../node/system/files.ts'
 import { closeDirectory } from '../../node/system/private-directory.ts'
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
@@ -142,7 +143,7 @@ export class ZooKeeperEnsemble {
   }
 
   private prepare(at: number, directory: string): void {
-    mkdirSync(join(directory, 'data'), { recursive: true })
+    makeDirectories(join(directory, 'data'))
     // The znodes hold the users' SCRAM keys.
     closeDirectory(directory)
     writeFileSync(join(directory, 'data', 'myid'), `${at + 1}\n`)

@@ -1,8 +1,9 @@
-import { mkdir, open, readdir, rm } from 'node:fs/promises'
+import { open, readdir, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { cachedDataVersionTag } from 'node:v8'
 import { Script } from 'node:vm'
 import { crc32c } from '../../protocol/records/crc32c.ts'
+import { makeDirectoriesAsync, nullIfMissing } from '../system/files.ts'
 import { withFileBytes } from './transient-file.ts'
 
 const suffix = '.code-cache'
@@ -34,7 +35,7 @@ export class CachedScript {
     // A cache is valid only for the V8 flags in its name.
     if (cachedDataVersionTag() !== this.v8Tag) return
     try {
-      if (this.state === 'invalid') await rm(this.cachePath, { force: true })
+      if (this.state === 'invalid') await unlink(this.cachePath).catch(nullIfMissing)
       await prepareDirectory(dirname(this.cachePath))
       await this.write()
       this.state = 'saved'
@@ -78,7 +79,7 @@ function isTrustedOwner(uid: number): boolean {
 
 /** Deletes all cache files at the limit. Those still in use are written again. */
 async function prepareDirectory(directory: string): Promise<void> {
-  await mkdir(directory, { recursive: true, mode: 0o755 })
+  await makeDirectoriesAsync(directory, 0o755)
   const names = (await readdir(directory)).filter((name) => name.endsWith(suffix))
-  if (names.length >= cacheFilesMax) await Promise.all(names.map((name) => rm(join(directory, name), { force: true })))
+  if (names.length >= cacheFilesMax) await Promise.all(names.map((name) => unlink(join(directory, name)).catch(nullIfMissing)))
 }

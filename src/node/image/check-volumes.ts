@@ -1,11 +1,11 @@
 // Before a node in the container image starts: its directory must be writable, and it should outlast the container.
-import { existsSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import type { Log } from '../../base/ports.ts'
 import { type Environment, imageRootOf } from '../../config/environment.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { metaPropertiesName } from '../meta-properties-name.ts'
+import { pathExists } from '../system/files.ts'
 import { contentWriteDenial } from './write-denial.ts'
 import { chooseDataDirectory, type DataFacts } from './data-directory.ts'
 import { readDataFacts } from './find-data.ts'
@@ -19,7 +19,7 @@ export function maybeCheckVolumes(environment: Environment, { metadataLogDir, lo
   if (denial !== null) throw new StartProblem(exitCodes.directory, denial)
   const facts = readDataFacts(root)
   const directories = [...new Set([metadataLogDir, ...logDirs])].map((it) => join('/', relative(root, it)))
-  const unused = existsSync(join(metadataLogDir, metaPropertiesName)) ? null : unusedDataWarning(directories, facts)
+  const unused = pathExists(join(metadataLogDir, metaPropertiesName)) ? null : unusedDataWarning(directories, facts)
   if (unused !== null) log.write('warn', 'property-warning', unused)
   for (const directory of directories) {
     const warning = volumeWarning(directory, facts)

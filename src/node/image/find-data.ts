@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path'
 import { parsePartitionName } from '../../log/directory-names.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { metaPropertiesName } from '../meta-properties-name.ts'
+import { isMissing } from '../system/file-errors.ts'
 import { writeDenial } from './write-denial.ts'
 import { chooseDataDirectory, type DataFacts, knownPaths } from './data-directory.ts'
 import { parseMounts } from './mounts.ts'
@@ -56,7 +57,7 @@ function list(directory: string): readonly string[] | null {
   try {
     return readdirSync(directory)
   } catch (error) {
-    return error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR') ? [] : null
+    return isMissing(error) ? [] : null
   }
 }
 

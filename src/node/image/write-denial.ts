@@ -1,12 +1,13 @@
 // Explains why the container's user cannot write to a directory. Each image has its own user, so a volume often belongs to another one.
-import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs'
+import { accessSync, constants, readdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parsePartitionName } from '../../log/directory-names.ts'
+import { isReachable } from '../system/files.ts'
 
 /** Null if this user can write to the directory, or can create it. */
 export function writeDenial(directory: string): string | null {
   let existing = directory
-  while (!existsSync(existing) && existing !== dirname(existing)) existing = dirname(existing)
+  while (!isReachable(existing) && existing !== dirname(existing)) existing = dirname(existing)
   try {
     accessSync(existing, constants.R_OK | constants.W_OK | constants.X_OK)
     return null

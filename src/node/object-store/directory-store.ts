@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Stats } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, rename, rmdir, stat, unlink } from 'node:fs/promises'
+import { type FileHandle, open, readdir, rename, rmdir, stat, unlink } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -16,6 +16,7 @@ import {
 import type { Millis } from '../../base/units.ts'
 import { busyCodes } from '../system/busy-files/delayed-names.ts'
 import { unsupportedCodes } from '../system/directory-sync.ts'
+import { makeDirectoriesAsync } from '../system/files.ts'
 import { datasyncHandle, syncHandle } from '../system/handle-sync.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
 import { FileCalls } from './file-calls.ts'
@@ -63,7 +64,7 @@ export class DirectoryStore implements ObjectStore {
     const mode = (this.mode ??= await this.readMode())
     const owner = await this.readOwner(path)
     if (owner !== null) await this.writes.run(() => createOwnedDirectory(this.marker, `${this.marker}-${randomUUID()}`, mode, owner))
-    else if (!this.hasSeenMarker) await this.writes.run(() => mkdir(this.marker, { recursive: true }))
+    else if (!this.hasSeenMarker) await this.writes.run(() => makeDirectoriesAsync(this.marker))
     this.hasSeenMarker = true
     await this.maybeSweepDrafts()
     const draft = join(this.marker, randomUUID())
@@ -199,7 +200,7 @@ export class DirectoryStore implements ObjectStore {
 
   private async publish(draft: string, path: string, mode: number, owner: LocationOwner | null): Promise<void> {
     const createParents = async (): Promise<void> => {
-      if (owner === null) await mkdir(dirname(path), { recursive: true, mode })
+      if (owner === null) await makeDirectoriesAsync(dirname(path), mode)
       else for (const it of this.belowRoot(dirname(path)).toReversed()) await createOwnedDirectory(it, `${draft}.directory`, mode, owner)
     }
     const move = (): Promise<void> => this.changeName(() => createParents().then(() => rename(draft, path)))

@@ -1,5 +1,7 @@
+import { messageOf } from '../../base/log-text.ts'
 import { StoreError, type StoreProblem } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
+import { systemCodeOf, systemErrorText } from '../system/file-errors.ts'
 
 const problems: Readonly<Record<string, StoreProblem>> = {
   ENOENT: 'no-object',
@@ -46,7 +48,7 @@ export class FileCalls {
         try {
           if (this.queue.waiting.has(reject)) resolve(await call())
         } catch (error) {
-          const { code = '', message } = error as NodeJS.ErrnoException
+          const [code, message] = [systemCodeOf(error) ?? '', systemErrorText(error) ?? messageOf(error)]
           reject(
             error instanceof StoreError ? error : new StoreError(problems[code] ?? 'unavailable', `Cannot use ${this.url}: ${message}.`),
           )

@@ -4,6 +4,7 @@ import { constants, type Stats } from 'node:fs'
 import { type FileHandle, lstat, mkdir, open, rename, rmdir, stat } from 'node:fs/promises'
 import { messageOf } from '../../base/log-text.ts'
 import { StoreError } from '../../base/object-store.ts'
+import { nullIfMissing } from '../system/files.ts'
 
 export type LocationOwner = Pick<Stats, 'uid' | 'gid' | 'mode'>
 
@@ -21,7 +22,7 @@ export async function giveToOwner(file: FileHandle, mode: number, owner: Locatio
 
 /** Leaves an existing directory as it is. `draft` is an unused path on the same file system. */
 export async function createOwnedDirectory(path: string, draft: string, mode: number, owner: LocationOwner): Promise<void> {
-  const existing = await lstat(path).catch(() => null)
+  const existing = await lstat(path).catch(nullIfMissing)
   if (existing?.isSymbolicLink() === true && existing.uid !== 0 && (await stat(path)).uid !== owner.uid)
     throw refusal(owner, `${path} is a link to a directory of another user`)
   if (existing !== null) return

@@ -1,4 +1,5 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { pathExists } from '../system/files.ts'
 
 /** A listening socket, or a connection that it has accepted. */
 export interface ListenerSocket {
@@ -14,7 +15,7 @@ const listenState = '0A'
 /** The TCP sockets of this process whose local port is one of `ports`. Linux only. */
 export function listenerSockets(ports: readonly number[]): readonly ListenerSocket[] {
   const states = new Map<string, string>()
-  for (const table of ['/proc/self/net/tcp', '/proc/self/net/tcp6'].filter((path) => existsSync(path))) {
+  for (const table of ['/proc/self/net/tcp', '/proc/self/net/tcp6'].filter((path) => pathExists(path))) {
     for (const line of readFileSync(table, 'latin1').split('\n')) {
       const { 1: localAddress = '', 3: state = '', 9: inode = '' } = line.trim().split(/ +/)
       if (ports.includes(Number.parseInt(localAddress.split(':')[1] ?? '', 16))) states.set(`socket:[${inode}]`, state)

@@ -1,9 +1,10 @@
 // The results of long runs: a directory with one append-only file for each run, so that runs need no lock, and directories can be merged.
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
+import { makeDirectories, pathExists } from '../../node/system/files.ts'
 
 const resultSchema = v.object({
   id: v.string(),
@@ -46,7 +47,7 @@ function parseLine(line: string, position: string): Result {
 
 /** Oldest first. A line without a newline was torn by a crash, and is ignored. Other damage is an error, because it could hide a failure. */
 export function readResults(directory: string): Result[] {
-  const names = existsSync(directory) ? readdirSync(directory).filter((name) => name.endsWith(extension)) : []
+  const names = pathExists(directory) ? readdirSync(directory).filter((name) => name.endsWith(extension)) : []
   const results = names.flatMap((name) => {
     const path = join(directory, name)
     const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1)
@@ -58,7 +59,7 @@ export function readResults(directory: string): Result[] {
 /** Returns the function that appends to a new file. It creates the file at once, so that a directory that is not writable costs no work. */
 export function createResultsFile(directory: string, startedAt: Date): (result: Result) => void {
   const path = join(directory, `${startedAt.toISOString().slice(0, 10)}-${newId()}${extension}`)
-  mkdirSync(directory, { recursive: true })
+  makeDirectories(directory)
   appendFileSync(path, '')
   return (result) => appendFileSync(path, `${JSON.stringify(result)}\n`, { flush: true })
 }

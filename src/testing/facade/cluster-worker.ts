@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { brokerEnvironment } from '../../node/system/broker-environment.ts'
+import { pathExists } from '../../node/system/files.ts'
 import type { ClusterEvent } from '../types.ts'
 import { type Calls, type ErrorData, failureData, type FromWorker, type ToWorker } from '../messages.ts'
 import { captureCallSite, toLocalRealm } from './realm.ts'
@@ -138,5 +138,5 @@ export class ClusterWorker {
 function threadFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
   const bundled = join(dist, 'app', 'cluster-thread.js')
-  return existsSync(bundled) ? bundled : join(dist, 'testing', 'cluster-thread.js')
+  return pathExists(bundled) ? bundled : join(dist, 'testing', 'cluster-thread.js')
 }

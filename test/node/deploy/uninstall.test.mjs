@@ -109,12 +109,13 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
     for (const name of ['node.1001/a-0', 'a.b-0.12ab-delete', 'a.b-1-stray']) write(`h1/data/${name}/${segment}`)
     write('h1/opt/odradek/odradek-1/.staged')
     write('h1/etc/odradek/apply/started.json', '{}')
-    const { rmSync } = fs
-    t.mock.method(fs, 'rmSync', (file, options) => {
-      const existed = fs.existsSync(file)
-      rmSync(file, options)
-      if (existed) throw new Error('Power loss')
-    })
+    for (const name of ['unlinkSync', 'rmdirSync']) {
+      const remove = fs[name]
+      t.mock.method(fs, name, (file) => {
+        remove(file)
+        throw new Error('Power loss')
+      })
+    }
     syncBuiltinESMExports()
     try {
       assert.match(await run({ clusterId }), /Power loss/)

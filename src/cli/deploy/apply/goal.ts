@@ -1,10 +1,11 @@
 // The intended state of one run: the cluster directory with the flags applied, and the files of its release. It writes nothing.
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownSupport } from '../../../admin/release-support.ts'
 import { FLUSH_INTERVAL } from '../../../config/durability-choice.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
+import { pathExists } from '../../../node/system/files.ts'
 import { readUserFile } from '../../../node/user-files.ts'
 import { CommandError } from '../../cluster/context.ts'
 import { readFolderConfig } from '../cluster-directory.ts'
@@ -201,7 +202,7 @@ function storedArchivePath({ cluster }: ApplyFlags): string {
 
 async function readStoredArchive(flags: ApplyFlags): Promise<Archive | null> {
   const path = storedArchivePath(flags)
-  return existsSync(path) ? await readArchive(path) : null
+  return pathExists(path) ? await readArchive(path) : null
 }
 
 async function findArchive({ cluster }: ApplyFlags, release: Release, sessions: readonly Session[]): Promise<Archive> {

@@ -1,8 +1,8 @@
 // The history of a cluster's changes, and the requests that outlive a run. Every host has a copy, so any machine can continue or undo a run.
 // The journal never describes a host's present state.
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
+import { pathExists } from '../../../node/system/files.ts'
 import { CommandError } from '../../cluster/context.ts'
 import { adminFolderName, type ClusterDescription, readJson } from '../description.ts'
 import { parseJson } from '../json-file.ts'
@@ -110,7 +110,7 @@ export function secretsIn(copy = ''): JournalState['local']['secrets'] {
 
 function readLocalState(directory: string): Partial<JournalState> {
   const path = join(directory, adminFolderName, 'apply.json')
-  if (!existsSync(path)) return {}
+  if (!pathExists(path)) return {}
   const { undo, ...run } = readJson(path, localSchema, 'the journal of "odradek deploy"')
   if (undo === null) return run
   const digest = undo.release?.digest

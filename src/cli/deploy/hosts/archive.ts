@@ -1,10 +1,11 @@
 // Identifies a release by its files. The administrator's machine and the hosts run the same code.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { constants, gzipSync } from 'node:zlib'
 import { usageProblem } from '../../../node/exit-codes.ts'
+import { pathExists } from '../../../node/system/files.ts'
 import type { Release } from './host.ts'
 
 /** The bytes of a file, or the target of a symbolic link. */
@@ -24,7 +25,7 @@ export function unpack(input: Buffer, label: string, emptyDirectory: string): st
   const words = ['-xzf', '-', '-C', emptyDirectory, '--no-same-owner', '--no-same-permissions']
   const { status, stderr, error } = spawnSync('tar', words, { input, encoding: 'utf8' })
   if (status !== 0) throw usageProblem(`Cannot unpack ${label}: ${stderr ? stderr.trim().split('\n')[0] : error?.message}`)
-  const name = releaseNameAmong(readdirSync(emptyDirectory), (path) => existsSync(join(emptyDirectory, path)), label)
+  const name = releaseNameAmong(readdirSync(emptyDirectory), (path) => pathExists(join(emptyDirectory, path)), label)
   return join(emptyDirectory, name)
 }
 

@@ -1,5 +1,4 @@
 // Chooses the listener and the login with which a command reaches the cluster through ssh sessions.
-import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { briefWait } from '../../../admin/brief-wait.ts'
@@ -12,6 +11,7 @@ import { tlsSettingsOf } from '../../../config/tls-configs.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { describeConfigs } from '../../../network/client/configs.ts'
 import { probe } from '../../../network/client/probe.ts'
+import { pathExists } from '../../../node/system/files.ts'
 import { readCommandConfig } from '../../cluster/command-config.ts'
 import { CommandError, type Connection, type Context } from '../../cluster/context.ts'
 import type { HostState, Relay } from './host.ts'
@@ -57,7 +57,7 @@ export function relayedContext(
   const changed = changes.find((it) => accessSetting.test(it.name))
   if (asNode !== null && changed === undefined) return context.withConnection(asNode)
   const path = clientConfigOf(directory)
-  const asClient = existsSync(path) ? clientConnection(context, path, [...hosts, { host: thisMachine, configs: [] }]) : null
+  const asClient = pathExists(path) ? clientConnection(context, path, [...hosts, { host: thisMachine, configs: [] }]) : null
   if (asClient !== null && (asClient.security?.protocol !== 'PLAINTEXT' || !description.isSecure)) return context.withConnection(asClient)
   if (asNode === null) throw noLogin(`Put an administrator's login into ${path}.`)
   context.note(`Warning: ${changed?.name} changes, and ${path} has no login, so this run cannot check that clients can still log in.`)

@@ -1,7 +1,8 @@
 // Derives the description of a cluster from its hosts, and writes the cluster directory.
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { SystemEntropy } from '../../../node/system/entropy.ts'
+import { pathExists, removeFile, removeTree } from '../../../node/system/files.ts'
 import type { Host, HostFiles, Release } from '../hosts/host.ts'
 import { writeFolder } from '../cluster-directory.ts'
 import {
@@ -120,7 +121,7 @@ export function writeInstalledFolder(
     [installScriptName]: installScript,
     ...changed,
   })
-  rmSync(join(folder, initialName), { force: true })
+  removeFile(join(folder, initialName))
   return changed
 }
 
@@ -128,7 +129,7 @@ export function writeInstalledFolder(
 export function removeFormerFolders(directory: string, { clusterId, nodes }: ClusterDescription): void {
   for (const name of readdirSync(directory)) {
     const path = join(directory, name, manifestName)
-    if (nodes.some((it) => folderNameOf(it.host) === name) || !existsSync(path)) continue
-    if (readManifest(path).clusterId === clusterId) rmSync(join(directory, name), { recursive: true })
+    if (nodes.some((it) => folderNameOf(it.host) === name) || !pathExists(path)) continue
+    if (readManifest(path).clusterId === clusterId) removeTree(join(directory, name))
   }
 }

@@ -2,10 +2,11 @@
 //
 // Steps: write the directory; make the nodes trust the CA, and give rejected nodes a certificate; restore the administrator's login;
 // replace the other certificates; drop the former CAs. Each step follows from the hosts' files, so a repeated run continues.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import type { Millis } from '../../../base/units.ts'
 import { adminUser, generatePassword } from '../../../node/generated-security.ts'
+import { makeDirectories, pathExists, removeFile } from '../../../node/system/files.ts'
 import { summaryOf } from '../../../node/tls/certificate-summary.ts'
 import { leadsTo } from '../../../node/tls/certificates.ts'
 import { CommandError, type Context, interruptedError, usageError } from '../../cluster/context.ts'
@@ -137,14 +138,14 @@ class Recovery {
     const source = commonRelease(this.nodes)
     const archive = source === undefined ? null : (await source.host.fetchRelease(source.release)).bytes
     for (const it of this.nodes) await this.refresh(it)
-    mkdirSync(this.adminPath(''), { recursive: true, mode: 0o700 })
+    makeDirectories(this.adminPath(''), 0o700)
     await withClusterLock(context, flags, () => {
-      if (archive === null) rmSync(this.adminPath(archiveName), { force: true })
+      if (archive === null) removeFile(this.adminPath(archiveName))
       else replaceFile(this.adminPath(archiveName), archive)
       this.writeAdmin()
       // Release 0.6.0 kept the last change here, and the hosts may have had others since.
       for (const name of readdirSync(this.adminPath('')))
-        if (/^(?:apply\.json|previous-\w+\.tar\.gz)$/.test(name)) rmSync(this.adminPath(name))
+        if (/^(?:apply\.json|previous-\w+\.tar\.gz)$/.test(name)) removeFile(this.adminPath(name))
       removeFormerFolders(flags.cluster, description)
       for (const it of this.nodes) writeInstalledFolder(flags.cluster, description, it)
     })
@@ -175,7 +176,7 @@ class Recovery {
     if (tls === null) return
     await this.waitForStep('trust', tls.ca)
     const clientConfig = clientConfigOf(flags.cluster)
-    if (existsSync(clientConfig) && (await this.access.canLogIn(this.nodes, clientConfig))) return
+    if (pathExists(clientConfig) && (await this.access.canLogIn(this.nodes, clientConfig))) return
     const password = generatePassword()
     await withClusterLock(context, flags, () => {
       writeAdminLogin(flags.cluster, password)
@@ -254,7 +255,7 @@ class Recovery {
     // A checkout can resolve only the ids that the hosts know.
     const secrets = this.nodes.flatMap((it) => Object.entries(secretsIn(it.state.journal)))
     writeCluster(this.flags.cluster, this.cluster(), Object.fromEntries(secrets))
-    rmSync(this.adminPath(next === undefined ? 'next-ca.key' : 'ca.key'), { force: true })
+    removeFile(this.adminPath(next === undefined ? 'next-ca.key' : 'ca.key'))
   }
 
   private async update(it: InstalledNode, changes: HostFiles, outcome: string): Promise<void> {
@@ -307,14 +308,14 @@ function publicCaOf(flags: CaFlags, nodes: readonly InstalledNode[], known: Clus
 }
 
 function checkDirectory(directory: string): void {
-  const names = existsSync(directory) ? readdirSync(directory) : []
-  if (names.length > 0 && !names.some((it) => it === adminFolderName || existsSync(join(directory, it, manifestName))))
+  const names = pathExists(directory) ? readdirSync(directory) : []
+  if (names.length > 0 && !names.some((it) => it === adminFolderName || pathExists(join(directory, it, manifestName))))
     throw usageError(`${directory} is not empty, and is not a cluster directory. Choose another one with --cluster.`)
 }
 
 /** The directory may hold changes that were never applied. */
 function keepCopy(context: Context, directory: string): void {
-  if (!existsSync(directory) || readdirSync(directory).length === 0) return
+  if (!pathExists(directory) || readdirSync(directory).length === 0) return
   const copy = mkdtempSync(`${resolve(directory)}.before-recover-`)
   // The copy may lie in a repository, beyond the rule that ignores the directory.
   replaceFile(join(copy, '.gitignore'), '*\n')

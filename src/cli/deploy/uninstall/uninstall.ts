@@ -1,10 +1,10 @@
 // `odradek deploy uninstall`: inspect, name the data, ask, stop every node, erase. It never writes the cluster directory.
 // A node that has been part of a cluster goes only with the cluster's id, and either with all other nodes or after its removal.
-import { existsSync } from 'node:fs'
 import { partitionList } from '../../../admin/health/evaluate.ts'
 import { nameOf } from '../../../admin/topics.ts'
 import { parseAddresses } from '../../../base/address.ts'
 import { messageOf } from '../../../base/log-text.ts'
+import { pathExists } from '../../../node/system/files.ts'
 import { checkSubjects, confirmAdded } from '../../cluster/confirm-loss.ts'
 import { CommandError, type Context, interruptedError } from '../../cluster/context.ts'
 import { counted, formatBytes } from '../../cluster/output.ts'
@@ -104,7 +104,7 @@ function topicsIn(inventories: readonly Inventory[]): string[] {
 }
 
 async function plan(flags: UninstallFlags, visit: Visit, access: ClusterAccess): Promise<{ targets: Target[]; refusals: string[] }> {
-  const description = flags.host === undefined || existsSync(descriptionPathOf(flags.cluster)) ? readDescriptionIn(flags.cluster) : null
+  const description = flags.host === undefined || pathExists(descriptionPathOf(flags.cluster)) ? readDescriptionIn(flags.cluster) : null
   const described = description?.nodes.map((it) => it.host) ?? []
   const { nodes, problems: refusals } = await visit(flags.host ?? described)
   const targets = await Promise.all(

@@ -1,9 +1,10 @@
 // The loop of "odradek kubernetes guard".
-import { rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { isUp } from '../../../admin/health/cluster-state.ts'
 import { readRollState } from '../../../admin/health/read-state.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import type { Millis } from '../../../base/units.ts'
+import { removeFile } from '../../../node/system/files.ts'
 import type { Context } from '../../cluster/context.ts'
 import { openContext } from '../../cluster/run.ts'
 import { inClusterApi, KubernetesError } from '../api.ts'
@@ -25,7 +26,7 @@ export async function runGuard(context: Context, name: string, { render, readyFi
   const preflight = new Preflight(api, name, (line) => context.note(line), allowLoss)
   const guard = new Guard(api, context.client.ports.clock, name, render)
   const connect = () => openContext(terminal, flags, signal)
-  rmSync(readyFile, { force: true })
+  removeFile(readyFile)
   let session = await connect()
   let lastMessage = ''
   try {
@@ -37,7 +38,7 @@ export async function runGuard(context: Context, name: string, { render, readyFi
       if (signal.aborted) return
       const { isDone, message } = failure ?? (await guard.reconcile(cluster).catch(failedStatus))
       if (isDone) writeFileSync(readyFile, '')
-      else rmSync(readyFile, { force: true })
+      else removeFile(readyFile)
       const line = isDone && typeof cluster === 'string' ? `${message} The guard cannot read the cluster. ${cluster}` : message
       if (line !== lastMessage) context.note(line)
       lastMessage = line

@@ -1,13 +1,14 @@
 // Prepares the directories that a change adds to log.dirs. "storage format" would also format an old directory whose disk is not mounted.
 import { randomBytes } from 'node:crypto'
-import { chmodSync, existsSync, lchownSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { chmodSync, lchownSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readProperties } from '../../../../node/properties-file.ts'
+import { pathExists } from '../../../../node/system/files.ts'
 import { replaceFile } from '../../files.ts'
 import { asOwner } from '../../service.ts'
 
 const identityName = 'meta.properties'
-const isFormatted = (directory: string): boolean => existsSync(join(directory, identityName))
+const isFormatted = (directory: string): boolean => pathExists(join(directory, identityName))
 
 export function logDirectories(settings: string): readonly string[] {
   const paths =
@@ -26,7 +27,7 @@ export function addedDirectories(before: string, after: string): readonly string
 export function directoryProblems(added: readonly string[]): readonly string[] {
   return added.flatMap((path) => {
     if (isFormatted(path)) return []
-    if (!existsSync(path)) return `The new log directory ${path} is missing. Mount its disk, or create it.`
+    if (!pathExists(path)) return `The new log directory ${path} is missing. Mount its disk, or create it.`
     if (realpathSync(path) !== path) return `The new log directory ${path} is behind a symbolic link. Use ${realpathSync(path)}.`
     const isEmpty = readdirSync(path).every((it) => it === 'lost+found' || it.startsWith(`.${identityName}.`))
     return isEmpty ? [] : `The new log directory ${path} is not empty.`

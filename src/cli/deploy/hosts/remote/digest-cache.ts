@@ -2,8 +2,9 @@
 // again after a power loss, which can damage one without changing its metadata.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { makeDirectories } from '../../../../node/system/files.ts'
 import { releaseIn } from '../archive.ts'
 import type { Release } from '../host.ts'
 
@@ -23,7 +24,7 @@ export function cachedReleaseIn(directory: string, cacheDirectory: string): Rele
   }
   const release = releaseIn(directory)
   try {
-    mkdirSync(cacheDirectory, { recursive: true, mode: 0o700 })
+    makeDirectories(cacheDirectory, 0o700)
     writeFileSync(entry, JSON.stringify(release))
   } catch {
     // A full /run costs only time.

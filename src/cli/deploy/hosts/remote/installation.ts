@@ -1,10 +1,12 @@
 // Performs the steps of host.ts on this machine. Its records are in /etc/odradek/apply, and each is durable before the change that it covers.
 import { spawnSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { parseEnv } from 'node:util'
 import { isPerDirectory } from '../../../../config/server-brokers.ts'
 import type { ConfigFinding } from '../../../../node/config-check.ts'
+import { systemCodeOf } from '../../../../node/system/file-errors.ts'
+import { makeDirectories, pathExists, removeFile, removeTree, unlessMissing } from '../../../../node/system/files.ts'
 import { decodeText } from '../../../../node/user-files.ts'
 import { type Folder, installScriptName, replaceFile, syncDirectory, updateFolder } from '../../files.ts'
 import { diffSettings, settingsOf, valuesAfter, withSettings } from '../../merge-settings.ts'
@@ -225,7 +227,7 @@ export class Installation implements Steps {
   }
 
   saveJournal(text: string): void {
-    if (existsSync(join(this.directory, 'node.json'))) this.save('journal', JSON.parse(text))
+    if (pathExists(join(this.directory, 'node.json'))) this.save('journal', JSON.parse(text))
   }
 
   enable(): void {
@@ -276,7 +278,7 @@ export class Installation implements Steps {
     const earlier = contentOf(join(this.directory, name))
     if (earlier?.equals(content) === false) {
       let number = 1
-      while (existsSync(join(this.directory, `${name}.${number}`))) number++
+      while (pathExists(join(this.directory, `${name}.${number}`))) number++
       this.write(`${name}.${number}`, earlier)
     }
     this.write(name, content)
@@ -288,11 +290,11 @@ export class Installation implements Steps {
     if (main === null) return null
     const record = this.load('started')
     if (record?.id === main.id) return record
-    const isOlder = (stats: { ctimeMs: number } | undefined): boolean => stats === undefined || stats.ctimeMs <= main.startedAt
+    const isOlder = (stats: { ctimeMs: number } | null): boolean => stats === null || stats.ctimeMs <= main.startedAt
     return {
       id: main.id,
-      ...(isOlder(statSync(join(this.directory, configName), { throwIfNoEntry: false })) ? { settings: this.text(configName) } : {}),
-      ...(isOlder(lstatSync(this.releases.link, { throwIfNoEntry: false })) ? { target: this.releases.current() } : {}),
+      ...(isOlder(unlessMissing(() => statSync(join(this.directory, configName)))) ? { settings: this.text(configName) } : {}),
+      ...(isOlder(unlessMissing(() => lstatSync(this.releases.link))) ? { target: this.releases.current() } : {}),
     }
   }
 
@@ -321,13 +323,13 @@ export class Installation implements Steps {
 
   private release(): Release | null {
     const { link } = this.releases
-    const isUsed = existsSync(link) && this.program().some((it) => existsSync(it) && realpathSync(it).startsWith(`${realpathSync(link)}/`))
+    const isUsed = pathExists(link) && this.program().some((it) => pathExists(it) && realpathSync(it).startsWith(`${realpathSync(link)}/`))
     return isUsed ? this.releases.at(this.releases.current()) : null
   }
 
   private program(): readonly string[] {
     const [unit, linked] = [this.unit(), join(this.releases.link, programPath)]
-    return unit === null ? [existsSync(linked) ? linked : 'odradek'] : serviceOf(unit).program
+    return unit === null ? [pathExists(linked) ? linked : 'odradek'] : serviceOf(unit).program
   }
 
   private userOption(): readonly string[] {
@@ -354,7 +356,7 @@ export class Installation implements Steps {
   }
 
   private files(withKeys: boolean): HostFiles {
-    const names = existsSync(this.directory) ? readdirSync(this.directory).filter((it) => fileName.test(it)) : []
+    const names = pathExists(this.directory) ? readdirSync(this.directory).filter((it) => fileName.test(it)) : []
     return Object.fromEntries(names.map((it) => [it, withKeys || !it.endsWith('.pem') ? this.text(it) : withoutKey(this.text(it))]))
   }
 
@@ -369,7 +371,7 @@ export class Installation implements Steps {
     const path = join(this.directory, name)
     if (content === null) return remove(path)
     if (contentOf(path)?.equals(content) === true) return
-    const stats = statSync(path, { throwIfNoEntry: false })
+    const stats = unlessMissing(() => statSync(path))
     replaceFile(path, content, (stats?.mode ?? 0o640) & 0o777, stats ?? statSync(this.directory))
   }
 
@@ -386,19 +388,19 @@ export class Installation implements Steps {
   }
 
   private save<K extends keyof Records>(name: K, record: Records[K]): void {
-    if (mkdirSync(dirname(this.recordFile(name)), { recursive: true, mode: 0o700 }) !== undefined) syncDirectory(this.directory)
+    if (makeDirectories(dirname(this.recordFile(name)), 0o700)) syncDirectory(this.directory)
     replaceFile(this.recordFile(name), encode(record))
   }
 
   /** /run is in memory, so a power loss leaves no copy of a key. */
   private withFolder<T>(files: Folder, use: (path: string) => T): T {
     const path = this.scratch
-    rmSync(path, { recursive: true, force: true })
+    removeTree(path)
     try {
       updateFolder(path, files)
       return use(path)
     } finally {
-      rmSync(path, { recursive: true, force: true })
+      removeTree(path)
     }
   }
 
@@ -442,11 +444,11 @@ function outputOf({ status, stdout, stderr }: CommandResult): string {
 }
 
 function contentOf(path: string): Buffer | null {
-  return existsSync(path) ? readFileSync(path) : null
+  return pathExists(path) ? readFileSync(path) : null
 }
 
 function remove(path: string): void {
-  rmSync(path, { force: true })
+  removeFile(path)
   syncDirectory(dirname(path))
 }
 
@@ -455,6 +457,6 @@ function unlessDiskIsFull(write: () => void): void {
   try {
     write()
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === 'ENOSPC')) throw error
+    if (systemCodeOf(error) !== 'ENOSPC' && systemCodeOf(error) !== 'EDQUOT') throw error
   }
 }

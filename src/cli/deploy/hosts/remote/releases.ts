@@ -1,18 +1,8 @@
 // The releases in /opt/odradek, and the link `current` to one of them.
 import { execFileSync } from 'node:child_process'
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { lstatSync, readdirSync, readlinkSync, realpathSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { makeDirectories, pathExists, removeFile, removeTree, unlessMissing } from '../../../../node/system/files.ts'
 import { syncDirectory } from '../../files.ts'
 import { runTool } from '../../service.ts'
 import { compress, programPath, releaseIn, stagedMarker, unpack } from '../archive.ts'
@@ -38,7 +28,7 @@ export class Releases {
   }
 
   current(): string | null {
-    return lstatSync(this.link, { throwIfNoEntry: false }) === undefined ? null : readlinkSync(this.link)
+    return unlessMissing(() => lstatSync(this.link)) === null ? null : readlinkSync(this.link)
   }
 
   pathOf(target: string, file = ''): string {
@@ -46,7 +36,7 @@ export class Releases {
   }
 
   at(target: string | null): Release | null {
-    if (target === null || !existsSync(this.pathOf(target, programPath))) return null
+    if (target === null || !pathExists(this.pathOf(target, programPath))) return null
     const release = this.known.getOrInsertComputed(target, () => cachedReleaseIn(realpathSync(this.pathOf(target)), this.cacheDirectory))
     return release
   }
@@ -67,7 +57,7 @@ export class Releases {
     if (this.has(digest)) return this.targetOf(archive)
     this.clearScratch()
     try {
-      mkdirSync(this.scratch, { recursive: true })
+      makeDirectories(this.scratch)
       const unpacked = unpack(bytes, `${name} in ${this.directory}`, this.scratch)
       if (releaseIn(unpacked).digest !== digest) throw new Error(`${name} has other files here than on your machine.`)
       // An archive that was packed under a strict umask would be unreadable for the service user.
@@ -76,7 +66,7 @@ export class Releases {
       writeFileSync(join(unpacked, stagedMarker), '')
       runTool('sync', '-f', unpacked)
       let target = name
-      for (let copy = 2; existsSync(this.pathOf(target)); copy++) target = `${name}+${copy}`
+      for (let copy = 2; pathExists(this.pathOf(target)); copy++) target = `${name}+${copy}`
       renameSync(unpacked, this.pathOf(target))
       syncDirectory(this.directory)
       this.known.set(target, { name, digest })
@@ -88,7 +78,7 @@ export class Releases {
 
   select(target: string | null): void {
     if (target === this.current()) return
-    if (target === null) rmSync(this.link)
+    if (target === null) removeFile(this.link)
     else {
       this.clearScratch()
       symlinkSync(target, this.scratch)
@@ -101,7 +91,7 @@ export class Releases {
     const kept = [previous, this.current(), ...this.wanted].flatMap((it) => (it === null ? [] : this.pathOf(it)))
     this.clearScratch()
     for (const path of this.targets().map((it) => this.pathOf(it))) {
-      if (kept.includes(path) || !existsSync(join(path, stagedMarker))) continue
+      if (kept.includes(path) || !pathExists(join(path, stagedMarker))) continue
       renameSync(path, this.scratch)
       this.clearScratch()
     }
@@ -114,12 +104,12 @@ export class Releases {
   }
 
   private targets(): readonly string[] {
-    const entries = existsSync(this.directory) ? readdirSync(this.directory, { withFileTypes: true }) : []
+    const entries = pathExists(this.directory) ? readdirSync(this.directory, { withFileTypes: true }) : []
     const names = entries.filter((it) => it.isDirectory() && !it.name.startsWith('.')).map((it) => it.name)
     return [...new Set([this.current(), ...names])].filter((it) => it !== null)
   }
 
   private clearScratch(): void {
-    rmSync(this.scratch, { recursive: true, force: true })
+    removeTree(this.scratch)
   }
 }

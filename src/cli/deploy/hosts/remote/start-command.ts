@@ -1,6 +1,7 @@
 // Finds the command of the service's next start. It reads the files, because systemd reports a new drop-in only after a reload.
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
+import { pathExists } from '../../../../node/system/files.ts'
 import { unitFile } from '../../service.ts'
 import type { StartCommand } from '../host.ts'
 
@@ -18,7 +19,7 @@ export function startCommand(root: string, unit: string, link: string): StartCom
     if (command === undefined) continue
     const words = command.split(/[\s"']+/)
     const paths = words.flatMap((word) =>
-      isAbsolute(word) ? word : (programDirectories.map((it) => join(root, it, word)).find(existsSync) ?? []),
+      isAbsolute(word) ? word : (programDirectories.map((it) => join(root, it, word)).find(pathExists) ?? []),
     )
     return { file, usesRelease: paths.some((it) => leadsThrough(it, link)), usesSettings: words.includes('/etc/odradek/server.properties') }
   }
@@ -28,14 +29,14 @@ export function startCommand(root: string, unit: string, link: string): StartCom
 /** In the order in which they apply. */
 function dropIns(root: string): readonly string[] {
   const files = new Map<string, string>()
-  for (const directory of dropInDirectories.filter((it) => existsSync(join(root, it))))
+  for (const directory of dropInDirectories.filter((it) => pathExists(join(root, it))))
     for (const name of readdirSync(join(root, directory)))
-      if (/^[^.].*\.conf$/.test(name) && existsSync(join(root, directory, name))) files.set(name, join(directory, name))
+      if (/^[^.].*\.conf$/.test(name) && pathExists(join(root, directory, name))) files.set(name, join(directory, name))
   return [...files.keys()].sort().flatMap((it) => files.get(it) ?? [])
 }
 
 /** Real paths cannot decide this: the current release's own directory has the same one, but does not follow a switch. */
 function leadsThrough(path: string, link: string): boolean {
   if (path.startsWith(`${link}/`)) return true
-  return existsSync(path) && lstatSync(path).isSymbolicLink() && leadsThrough(resolve(dirname(path), readlinkSync(path)), link)
+  return pathExists(path) && lstatSync(path).isSymbolicLink() && leadsThrough(resolve(dirname(path), readlinkSync(path)), link)
 }
