@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { updateFeatures } from '../admin/features.ts'
 import { alterQuotas } from '../admin/quotas.ts'
 import { readRecords } from '../admin/records/read-records.ts'
@@ -8,6 +8,7 @@ import { ClusterView } from '../network/client/cluster-view.ts'
 import { type Settings, startCluster } from './fixture.test.ts'
 import { TransactionalId } from './records/transactional-id.ts'
 import { TransactionalProducer } from './records/transactional-producer.ts'
+import { ErrorCode } from '../protocol/errors.ts'
 import { apis } from '../protocol/apis.ts'
 import { createTopic } from '../sim/cluster-requests.ts'
 import { JobDelays } from './job-delays.ts'
@@ -46,7 +47,50 @@ async function cluster(version: number, properties: Settings = {}) {
   return { world, view, topicId, newProcess, committed: () => world.run(committed()) }
 }
 
+type ToCoordinator = (...args: Parameters<ClusterView['toCoordinator']>) => Promise<object>
+
+/** `replace` handles each commit of the view. Its argument sends the request to the coordinator. */
+function interceptCommits(t: TestContext, view: ClusterView, replace: (send: () => Promise<object>) => Promise<object>): void {
+  const toCoordinator: ToCoordinator = view.toCoordinator.bind(view)
+  const intercepting: ToCoordinator = (...args) => {
+    const isCommit = args[1].key === apis.endTxn.key && Reflect.get(args[2], 'committed') === true
+    return isCommit ? replace(() => toCoordinator(...args)) : toCoordinator(...args)
+  }
+  t.mock.method(view, 'toCoordinator', intercepting)
+}
+
+test('transaction version 1: a late attempt of a commit does not commit the next transaction', async (t) => {
+  const { world, view, committed } = await cluster(1)
+  const id = new TransactionalId('id', { staysFenced: true })
+  const producer = new TransactionalProducer(view, { transactionalId: id })
+  await world.run(producer.begin())
+  await world.run(producer.send('t', record('a')))
+  assert.ok(id.identity !== null)
+  const lateCommit = { transactionalId: 'id', ...id.identity, committed: true }
+  const failures = [{ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }]
+  interceptCommits(t, view, async (send) => ({ ...(await send()), ...failures.shift() }))
+  await world.run(producer.commit())
+  await world.run(producer.begin())
+  await world.run(producer.send('t', record('aborted')))
+  await world.run(world.admin().toCoordinator({ transactionalId: 'id' }, apis.endTxn, lateCommit, { versionMax: 4 }))
+  await world.run(producer.abort())
+  assert.deepEqual(await committed(), ['a'])
+})
+
 for (const version of [1, 2]) {
+  for (const codes of [['COORDINATOR_LOAD_IN_PROGRESS'], ['COORDINATOR_LOAD_IN_PROGRESS', 'PRODUCER_FENCED']] as const) {
+    test(`transaction version ${version}: a stored commit that gets ${codes.join(', then ')} is not reported as aborted`, async (t) => {
+      const { world, view, committed } = await cluster(version)
+      const producer = new TransactionalProducer(view, { transactionalId: 'id', sendTimeoutMs: 3_000 })
+      await world.run(producer.begin())
+      await world.run(producer.send('t', record('a')))
+      let attempts = 0
+      interceptCommits(t, view, async (send) => ({ ...(await send()), errorCode: ErrorCode[codes[attempts++] ?? codes[0]] }))
+      await world.run(assert.rejects(producer.commit(), { code: codes.at(-1), committed: 'unknown' }))
+      assert.deepEqual(await committed(), ['a'])
+    })
+  }
+
   test(`transaction version ${version}: a fenced process stays fenced, and requests no epoch during its successor's transaction`, async (t) => {
     const { world, view, newProcess, committed } = await cluster(version)
     const [old, successor] = [newProcess(), newProcess()]

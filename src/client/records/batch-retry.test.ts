@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type BatchHeader, readBatchHeader } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { assertNoDuplicate, classifyAttempt, classifyError, classifyQueue, type ErrorFacts } from './batch-retry.ts'
@@ -314,6 +314,32 @@ test('a duplicate sequence does not show that a probe is stored', () => {
 test('an unsent or refused attempt leaves no doubt', () => {
   assert.equal(classifyAttempt({ errorCode: ErrorCode.NETWORK_EXCEPTION, isUnsent: true, isProbe: false }), 'not-stored')
   assert.equal(classifyAttempt({ errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, isUnsent: false, isProbe: false }), 'not-stored')
+})
+
+test('a code that can follow the append, or that no leader is known to return, leaves doubt', () => {
+  const afterAppend = [...codesAfterAppend, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.CORRUPT_MESSAGE]
+  const unexpected = [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.LEADER_NOT_AVAILABLE, codeOfNewerBroker]
+  for (const errorCode of [...afterAppend, ...unexpected])
+    assert.equal(classifyAttempt({ errorCode, isUnsent: false, isProbe: false }), 'in-doubt', errorName(errorCode))
+})
+
+test('each code with a recovery leaves no doubt, which would prevent that recovery', () => {
+  const recoveries = {
+    MESSAGE_TOO_LARGE: 'batch-too-large',
+    RECORD_LIST_TOO_LARGE: 'batch-too-large',
+    INVALID_RECORD: 'invalid-record-unnamed',
+    INVALID_TIMESTAMP: 'invalid-record-unnamed',
+    OUT_OF_ORDER_SEQUENCE_NUMBER: 'sequence-lost',
+    UNKNOWN_PRODUCER_ID: 'sequence-lost',
+    TOPIC_AUTHORIZATION_FAILED: 'batch-refused',
+    POLICY_VIOLATION: 'batch-refused',
+  }
+  for (const [name, recovery] of Object.entries(recoveries)) {
+    const errorCode = ErrorCode[name as keyof typeof recoveries]
+    const isInDoubt = classifyAttempt({ errorCode, isUnsent: false, isProbe: false }) === 'in-doubt'
+    const facts = { ...refusal, errorCode, isInDoubt, isAnyInDoubt: isInDoubt }
+    assert.equal(classifyError(facts), recovery, name)
+  }
 })
 
 test('a queue that follows its delays acts at the first time at which no pause applies', () => {

@@ -10,22 +10,12 @@
 // fails, unless a probe ends the doubt (`needs-probe`). Any other batch may be *rebuilt*: its remaining records are packed and numbered again.
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
-import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import { produceRefusals } from './refusal-codes.ts'
 
 const tooLargeCodes: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
 const invalidRecordCodes: ReadonlySet<number> = new Set([ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP])
 const lostStateCodes: ReadonlySet<number> = new Set([ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID])
-/** These errors can follow an append. */
-const doubtfulCodes: ReadonlySet<number> = new Set([
-  ErrorCode.NETWORK_EXCEPTION,
-  ErrorCode.REQUEST_TIMED_OUT,
-  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.FENCED_LEADER_EPOCH,
-  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.KAFKA_STORAGE_ERROR,
-  ErrorCode.UNKNOWN_SERVER_ERROR,
-])
 
 export function isTooLarge(errorCode: number): boolean {
   return tooLargeCodes.has(errorCode)
@@ -49,9 +39,7 @@ export function classifyAttempt({ errorCode, isUnsent, isProbe }: AttemptFacts):
   if (errorCode === ErrorCode.NONE) return 'stored'
   // A probe shares its sequence number with another batch, which may be the one that the broker has.
   if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return isProbe ? 'not-stored' : 'stored'
-  if (isUnsent) return 'not-stored'
-  // An unknown code counts as UNKNOWN_SERVER_ERROR.
-  return doubtfulCodes.has(ErrorCode[errorName(errorCode)]) ? 'in-doubt' : 'not-stored'
+  return isUnsent || produceRefusals.has(errorCode) ? 'not-stored' : 'in-doubt'
 }
 
 /** The error of a partition's first batch, once all attempts have ended. The errors of the later batches are only its consequences. */

@@ -10,6 +10,7 @@ import { Stopwatch } from '../../network/client/stopwatch.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import type { Outcome, ProducerIdentity } from './partition-queue.ts'
 import { Producer, type ProducerOptions, quotaName } from './producer.ts'
+import { endTxnRefusals } from './refusal-codes.ts'
 import { FailedTransactionError, SendError, type SendResult, TransactionError } from './send-error.ts'
 import type { RecordToProduce } from './topic-record.ts'
 import { fencedCodes, TransactionalId } from './transactional-id.ts'
@@ -68,17 +69,6 @@ const versionsMax = {
   1: { produce: 11, txnOffsetCommit: 4, endTxn: 4 },
   2: { produce: clientApis.produce.versionMax, txnOffsetCommit: 5, endTxn: 5 },
 }
-/** The coordinator returns these before it writes anything. After any other error, EndTxn may still take effect. */
-const refusalCodes: ReadonlySet<number> = new Set([
-  ErrorCode.CONCURRENT_TRANSACTIONS,
-  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
-  ErrorCode.PRODUCER_FENCED,
-  ErrorCode.INVALID_PRODUCER_EPOCH,
-  ErrorCode.INVALID_PRODUCER_ID_MAPPING,
-  ErrorCode.INVALID_TXN_STATE,
-  ErrorCode.TRANSACTION_ABORTABLE,
-  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-])
 const fencedReason = 'the transaction has timed out, or another producer has taken its transactional id'
 const endReasons: ReadonlyMap<number, string> = new Map([
   [ErrorCode.PRODUCER_FENCED, fencedReason],
@@ -331,10 +321,12 @@ export class TransactionalProducer {
       }
       const options = { connection: this.connection, versionMax: versionsMax[this.version].endTxn, beforeWrite }
       const { errorCode, producerId, producerEpoch } = await this.view.toCoordinator(this.key, clientApis.endTxn, body, options)
-      if (refusalCodes.has(errorCode)) doubt.isInDoubt = wasInDoubt
+      if (endTxnRefusals.has(errorCode)) doubt.isInDoubt = wasInDoubt
       this.id.isRefused ||= endReasons.has(errorCode)
       check(errorCode, `${committed ? 'commit' : 'abort'} the transaction of ${this.key.transactionalId}`, endReasons.get(errorCode))
       this.id.hasUnfinishedTransaction = false
+      // Version 1 keeps the epoch, so an earlier attempt that is still on its way would commit a part of the next transaction (KIP-890).
+      this.needsEpoch ||= wasInDoubt && this.version === 1
       if (producerId >= 0) this.id.identity = { producerId, producerEpoch }
     })
   }

@@ -15,7 +15,10 @@ export interface PartitionResult {
 
 const acknowledgeTypes = { gap: 0, completed: 1, delayed: 2, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
 
-/** The broker refuses all acknowledgements of a partition if it does not hold one of them. */
+/**
+ * The broker refuses all acknowledgements of a partition if it does not hold one of them. Both codes prove that it has applied none: Kafka 4.4.0
+ * rolls them back before it writes (SharePartition.acknowledge), and reports a failed write with other codes (fetchPersisterError).
+ */
 export function isAboutOneJob({ code }: AdminError): boolean {
   return code === 'INVALID_RECORD_STATE' || code === 'INVALID_REQUEST'
 }

@@ -416,6 +416,8 @@ export class ShareSession {
   /** Returns false if the broker has not applied the request. Throws if the session is unusable. */
   private isApplied(ticket: Ticket, response: Pick<ShareFetchResponse, 'errorCode' | 'errorMessage' | 'unknownTags'>): boolean {
     if (this.isEnded) return false
+    // Kafka 4.4.0 also returns this code after it has applied a fetch's outcomes (ShareSessionContext.updateAndGenerateResponseData).
+    // That needs a second request in flight, which only Odradek's brokers get. They check the epoch once, before anything else.
     if (response.errorCode === ErrorCode.INVALID_SHARE_SESSION_EPOCH && ticket.mayOvertake) {
       this.epochs.onOvertaken(ticket, this.clock.mono())
       return false

@@ -16,6 +16,7 @@ const groupsInFlightMax = 200
 const offsetsPerCommitMax = 200
 /** Later versions identify topics by id. */
 const byName = { versionMax: 9, connection: 'offsets' }
+/** The group has members, is no share group, or the cluster has no share groups. The broker checks all three before it writes. */
 const shareRefusals: ReadonlySet<number> = new Set([ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
 export interface GroupOffset extends TopicPartition, ShareProgress {
@@ -40,6 +41,7 @@ export async function commitCopiedOffsets(
     const request = commitRequest(group, own, mirrorVersions)
     const { topics } = await client.toBroker(coordinator, apis.offsetCommit, request, { ...attempt, ...byName })
     const code = topics.flatMap((it) => it.partitions).find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode ?? ErrorCode.NONE
+    // Both codes come from the check of the group, before any record is written (OffsetMetadataManager.validateOffsetCommit in Kafka 4.4.0).
     if (code !== ErrorCode.UNKNOWN_MEMBER_ID && code !== ErrorCode.GROUP_ID_NOT_FOUND)
       return check(code, `commit the offsets of group ${group}`)
     if (request.topics.length === 1) return void refused.set(group, code)
