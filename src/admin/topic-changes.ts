@@ -8,7 +8,8 @@ import type { AdminClient } from '../network/client/admin-client.ts'
 import { brokerError, check, hasCode, onlyResult } from '../network/client/admin-error.ts'
 import { derivedReplicationField } from '../protocol/default-replication-field.ts'
 import { invalidReplicationFactor, purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
-import { resentField } from '../protocol/resent-request.ts'
+import type { RequestBody } from '../network/client/connections.ts'
+import { reportingResends } from './resent-changes.ts'
 import { describeConfigs } from '../network/client/configs.ts'
 import { awaitPropagation } from './propagation.ts'
 import type { TopicDescription } from './topics.ts'
@@ -38,8 +39,6 @@ export interface CreatedTopic {
 const serverDefault = -1
 /** DeleteTopics takes a name or an id from this version on. */
 const deleteByIdVersion = 6
-/** CreateTopics has tagged fields from this version on. */
-const taggedCreationVersion = 5
 
 interface CreationOptions {
   readonly validateOnly?: boolean | undefined
@@ -131,17 +130,11 @@ export function creatableTopic(topic: NewTopic) {
 
 export async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean, onResent?: () => void) {
   const action = `create topic ${topic.name}`
-  let sends = 0
-  const response = await client.toController(
-    apis.createTopics,
-    (version) => {
-      sends += 1
-      const tags = onResent !== undefined && version >= taggedCreationVersion ? resentField.write({}) : {}
-      return { topics: [creatableTopic(topic)], validateOnly, timeoutMs: client.brokerTimeoutMs, ...tags }
-    },
-    { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) },
-  )
-  if (sends > 1 || resentField.read(response) !== null) onResent?.()
+  const api = apis.createTopics
+  const body = { topics: [creatableTopic(topic)], validateOnly, timeoutMs: client.brokerTimeoutMs }
+  const send = (own: RequestBody<typeof api.request>) =>
+    client.toController(api, own, { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) })
+  const response = await (onResent === undefined ? send(body) : reportingResends(api, body, send, onResent))
   const result = onlyResult(response.topics, action)
   check(result.errorCode, action, result.errorMessage)
   return result

@@ -648,7 +648,7 @@ export const privateFields = {
   Resent: {
     messages: ['CreateTopicsRequest', 'CreateTopicsResponse'],
     sender: 'tool',
-    meaning: 'The broker repeats the field if it has forwarded the request more than once.',
+    meaning: 'The broker repeats the field if it has forwarded the request more than once. Any other forwarded request can have it too.',
   },
   CopiedAcls: {
     messages: ['CreateAclsRequest'],

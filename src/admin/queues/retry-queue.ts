@@ -11,7 +11,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, type AdminErrorCode } from '../../network/client/admin-error.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { resolvePosition, selectPartitions } from '../../client/records/positions.ts'
-import { SendError } from '../../client/records/send-error.ts'
+import { SendError, TransactionError } from '../../client/records/send-error.ts'
 import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../client/records/topic-record.ts'
 import { retryIdOf } from '../../protocol/queues/layout.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -99,9 +99,11 @@ async function runAction(client: AdminClient, name: string, action: Action, opti
     const code = error.code as AdminErrorCode
     // The message of a failed send counts stored records, which the abort has withdrawn.
     const cause = error instanceof SendError && error.cause instanceof OdradekError ? error.cause : error
-    const reason = fencedCodes.includes(code) ? 'Another retry has taken over.' : cause.message
+    const isInDoubt = error instanceof TransactionError && error.committed === 'unknown'
+    const reason = fencedCodes.includes(code) && !isInDoubt ? 'Another retry has taken over.' : cause.message
     const advice = run.tooLarge.size > 0 ? `A dead job is too large. ${sizeAdvice}` : `It is safe to ${action} again`
-    throw new AdminError(code, `The ${action} of queue ${name} stopped after ${counted(run.counts.done, 'job')}. ${reason} ${advice}.`)
+    const message = `The ${action} of queue ${name} stopped after ${counted(run.counts.done, 'job')}. ${reason} ${advice}.`
+    throw new AdminError(code, message, { isInDoubt })
   } finally {
     writer.close()
   }

@@ -53,6 +53,13 @@ export interface SendOptions<Response> extends RetryOptions {
   readonly errorCodes?: (response: Response) => readonly number[]
 }
 
+/** It may change the body that it passes to `send`, which includes the retries. */
+export type RequestWrapper = <Req extends Schema, Res extends Schema>(
+  api: Api<Req, Res>,
+  body: RequestBody<Req>,
+  send: (body: RequestBody<Req>) => Promise<Message<Res>>,
+) => Promise<Message<Res>>
+
 export interface PartitionResult extends TopicPartition {
   readonly errorCode: number
   /** The cause of NETWORK_EXCEPTION. */
@@ -95,6 +102,8 @@ export class AdminClient {
   /** Shared with the ClusterViews of this client, so that `close` ends their requests too. */
   readonly connections: Connections
   readonly reachability: Reachability
+  /** Applies to each call of `toController`. */
+  wrapControllerRequest: RequestWrapper | null = null
   private readonly sleepers = new Set<() => void>()
   private readonly router = new Router(this)
   private isClosed = false
@@ -254,15 +263,17 @@ export class AdminClient {
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
-    return this.exchange(options, async (timeoutMs) => {
-      const attempt = { ...options, timeoutMs }
-      const endpoint = await this.findController(timeoutMs)
-      return this.toAdvertised(endpoint, api, body, attempt).catch((error: unknown) => {
-        if (!hasCode(error, 'UNREACHABLE', 'AUTHENTICATION_FAILED') || this.router.brokers.size === 0) throw error
-        // The named broker may be down and not yet fenced, or its certificate may have expired. Every KRaft broker forwards.
-        return this.router.toAny(api, body, attempt)
+    const send = (own: RequestBody<Req>): Promise<Message<Res>> =>
+      this.exchange(options, async (timeoutMs) => {
+        const attempt = { ...options, timeoutMs }
+        const endpoint = await this.findController(timeoutMs)
+        return this.toAdvertised(endpoint, api, own, attempt).catch((error: unknown) => {
+          if (!hasCode(error, 'UNREACHABLE', 'AUTHENTICATION_FAILED') || this.router.brokers.size === 0) throw error
+          // The named broker may be down and not yet fenced, or its certificate may have expired. Every KRaft broker forwards.
+          return this.router.toAny(api, own, attempt)
+        })
       })
-    })
+    return this.wrapControllerRequest?.(api, body, send) ?? send(body)
   }
 
   /** Pass `errorCodes`, so that the request follows a coordinator that has moved. */

@@ -34,6 +34,7 @@ interface AdminErrorOptions extends ErrorOptions {
   readonly reason?: AdminErrorReason | undefined
   readonly configKeys?: readonly string[]
   readonly isLasting?: boolean
+  readonly isInDoubt?: boolean
 }
 
 /** An expected failure of an operation. The message is complete, and may contain unescaped text from the cluster. */
@@ -44,6 +45,8 @@ export class AdminError extends OdradekError<AdminErrorCode> {
   declare readonly configKeys: readonly string[]
   /** The broker says that only an operator can end the cause (`lastingTag`), although the code may be retriable. */
   declare readonly isLasting: boolean
+  /** The change may have been applied, although the code may be that of a refusal. */
+  declare readonly isInDoubt: boolean
 
   constructor(code: AdminErrorCode, message: string, options: AdminErrorOptions = {}) {
     super(code, message, options)
@@ -52,6 +55,7 @@ export class AdminError extends OdradekError<AdminErrorCode> {
       reason: { value: options.reason, writable: true },
       configKeys: { value: options.configKeys ?? [] },
       isLasting: { value: options.isLasting === true },
+      isInDoubt: { value: options.isInDoubt === true },
     })
   }
 

@@ -1,5 +1,7 @@
 import * as v from 'valibot'
+import { isTransient } from '../../../network/client/admin-client.ts'
 import { AdminError, type AdminErrorCode } from '../../../network/client/admin-error.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 
 type ErrorStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 415 | 429 | 500 | 503 | 504
@@ -21,7 +23,11 @@ export class ApiError extends Error {
   }
 }
 
-/** The first match applies. Any other code means that the cluster rejected the request's content. */
+/**
+ * The first match applies. A status below 500 tells the caller that its change was refused. Kafka 4.4.0 and Odradek return those codes from
+ * the checks before a write. A failed write has a transient code, or UNKNOWN_SERVER_ERROR
+ * (EventHandlerExceptionInfo, CoordinatorOperationExceptionHelper).
+ */
 const statusPatterns: readonly (readonly [RegExp, ErrorStatus])[] = [
   [/AUTHENTICATION_FAILED$/, 401],
   [/_AUTHORIZATION_FAILED$|^TOPIC_DELETION_DISABLED$/, 403],
@@ -34,15 +40,22 @@ const statusPatterns: readonly (readonly [RegExp, ErrorStatus])[] = [
   [/^REQUEST_TIMED_OUT$/, 504],
 ]
 
-function statusOf(code: AdminErrorCode): ErrorStatus {
+const transientNames: ReadonlySet<string> = new Set(Object.entries(ErrorCode).flatMap(([name, code]) => (isTransient(code) ? name : [])))
+
+function statusOfCode(code: AdminErrorCode): ErrorStatus {
   if (code === 'COORDINATOR_LOAD_IN_PROGRESS') return 503
-  return statusPatterns.find(([pattern]) => pattern.test(code))?.[1] ?? 400
+  return statusPatterns.find(([pattern]) => pattern.test(code))?.[1] ?? (transientNames.has(code) ? 503 : 400)
+}
+
+function statusOf(error: AdminError): ErrorStatus {
+  const status = statusOfCode(error.code)
+  return error.isInDoubt && status < 500 ? 503 : status
 }
 
 /** Logs an unexpected error, and keeps its details from the client. */
 export function apiErrorOf(error: unknown, log: Log, route: string): ApiError {
   if (error instanceof ApiError) return error
-  if (error instanceof AdminError) return new ApiError(statusOf(error.code), error.code, error.message)
+  if (error instanceof AdminError) return new ApiError(statusOf(error), error.code, error.message)
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error)
   log.write('error', 'request-failed', `The HTTP request for ${route} failed: ${detail}`)
   return new ApiError(500, 'UNKNOWN_SERVER_ERROR', 'The node hit an unexpected error. See its log.')

@@ -270,8 +270,7 @@ async function produceOne(context: RequestContext, topic: string, record: Record
     await producer.flush()
   } catch (error) {
     if (producer.inDoubtCount === 0 || !(error instanceof AdminError)) throw error
-    // A status below 500 would mean that nothing has changed.
-    throw new ApiError(error.code === 'REQUEST_TIMED_OUT' ? 504 : 503, error.code, `${error.message} The write may still take effect.`)
+    throw new AdminError(error.code, `${error.message} The write may still take effect.`, { isInDoubt: true })
   }
   return produced
 }

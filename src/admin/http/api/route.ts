@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events'
 import * as v from 'valibot'
 import { maybeSendToOtherBroker } from '../access/authenticator.ts'
 import { perNode, type Exchange, type RequestContext } from './context.ts'
+import { withDoubtAfterResend } from '../../resent-changes.ts'
 import { ApiError, apiErrorOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import { bodyBytesMaxDefault, bodyOf, type Fields, parse, queryOf } from './input.ts'
@@ -148,7 +149,7 @@ export function change<
         refuseRepeatedChange(context)
         const input = await read()
         if (declaration.audit !== undefined) action.push(declaration.audit(input))
-        return declaration.apply(context, input)
+        return withDoubtAfterResend(context.admin, () => declaration.apply(context, input))
       }
       return json(request, await access.changes.run(context.caller, () => action.join(' '), apply))
     },
