@@ -1,5 +1,6 @@
 // The page's part of OpenID Connect's authorization code flow. A broker redeems the code, so the page never sees a token.
-import type { CodeGrant, SignOnView } from '../../src/admin/http/access/session-view.ts'
+import { type CodeGrant, probeProviderParam, type SessionView, type SignOnView } from '../../src/admin/http/access/session-view.ts'
+import { api } from './api.ts'
 import { href, navigate } from './router.ts'
 import { StorageEntry } from './storage-entry.ts'
 
@@ -75,10 +76,20 @@ export function takeCodeGrant(): CodeGrant | undefined {
   return { code, verifier: started.verifier, redirectUri: rootUrl, iss: query.get('iss') ?? undefined, isRenewal: started.isRenewal }
 }
 
-export function isProviderUp({ issuer }: SignOnView): Promise<boolean> {
+/**
+ * Without CORS, the page learns only that some server has responded, which may be a proxy with an error page. The broker sees the status,
+ * but may reach the provider at another address. Both must then succeed.
+ */
+export async function isProviderUp({ issuer }: SignOnView): Promise<boolean> {
   const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`
-  return fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(
-    (response) => response.status < 500,
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS)
+  const probe = (mode: RequestMode) => fetch(url, { mode, cache: 'no-store', signal }).catch(() => null)
+  const readable = await probe('cors')
+  if (readable !== null) return readable.status < 500
+  if ((await probe('no-cors')) === null) return false
+  const options = { query: { [probeProviderParam]: true }, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }
+  return api<SessionView>('GET', '/session', options).then(
+    (view) => view.isProviderUp === true,
     () => false,
   )
 }

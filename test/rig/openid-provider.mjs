@@ -10,7 +10,9 @@ const defaults = {
   audience: 'odradek',
   format: /** @type {'jwt' | 'opaque'} */ ('jwt'),
   groups: /** @type {string[] | undefined} */ (['ops']),
-  state: /** @type {'up' | 'down' | 'hanging'} */ ('up'),
+  /** `failing` stands for a proxy whose provider is down. Its error page has no CORS headers. */
+  state: /** @type {'up' | 'down' | 'hanging' | 'failing'} */ ('up'),
+  hasCors: true,
 }
 
 /** @param {string} consoleUrl the registered return address */
@@ -75,6 +77,11 @@ export async function startOpenIdProvider(consoleUrl) {
     const { pathname, searchParams } = new URL(request.url ?? '', issuer)
     if (pathname === '/auth') seen.prompts.push(searchParams.get('prompt'))
     if (settings.state === 'down') response.destroy()
+    if (settings.state === 'failing') response.writeHead(503).end('Service Unavailable')
+    if (!settings.hasCors) {
+      const setHeader = response.setHeader.bind(response)
+      response.setHeader = (name, value) => (/^access-control-/i.test(name) ? response : setHeader(name, value))
+    }
     if (settings.state === 'up') void (request.url?.startsWith('/interaction/') ? logIn : serve)(request, response)
   })
   return {

@@ -228,6 +228,17 @@ describe('single sign-on', { skip: withoutChromium }, () => {
     assert.equal(other.url(), url)
   })
 
+  test('a provider without CORS renews the login, and gets the logout', async (t) => {
+    provider.settings.hasCors = false
+    const page = await openSignedOn(t)
+    const discovery = `${provider.issuer}/.well-known/openid-configuration`
+    assert.equal(await page.evaluate(`fetch('${discovery}').then(() => 'readable', () => 'blocked')`), 'blocked')
+    await afterRedirect(page, () => makeRenewalDue(page))
+    assert.deepEqual(provider.seen.prompts, [null, 'none'])
+    await button(page, 'Log out').click()
+    await button(page, 'End session').waitFor()
+  })
+
   test('a logout links to a provider that does not respond', async (t) => {
     const page = await openSignedOn(t)
     await page.route('**/.well-known/*', (route) => route.abort())
@@ -355,6 +366,11 @@ describe('single sign-on', { skip: withoutChromium }, () => {
   const renewalFailures = {
     'has no session': { cause: '(login_required)', prompts: ['none'], fail: (page) => page.context().clearCookies({ name: /^_session/ }) },
     'is down': { cause: 'The identity provider did not respond.', prompts: [], fail: () => (provider.settings.state = 'down') },
+    'is down behind a proxy': {
+      cause: 'The identity provider did not respond.',
+      prompts: [],
+      fail: () => (provider.settings.state = 'failing'),
+    },
   }
   for (const [name, { cause, prompts, fail }] of Object.entries(renewalFailures))
     test(`if the provider ${name}, the login continues and the page does not redirect again`, async (t) => {

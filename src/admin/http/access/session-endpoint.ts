@@ -6,7 +6,7 @@ import type { Login, Lookup } from './login.ts'
 import { setCookie } from './login-cookie.ts'
 import { type LoginLifecycleDeps, notStoredCauses } from './login-lifecycle.ts'
 import { addressOf, type ClientSocket, isFromPage } from './request-checks.ts'
-import type { LoginView, SessionView } from './session-view.ts'
+import { type LoginView, probeProviderParam, type SessionView } from './session-view.ts'
 import { signOnView } from './sign-on.ts'
 
 export type SessionAction = 'describe' | 'log-in' | 'log-out'
@@ -38,13 +38,16 @@ export async function serveSession(
     throw new ApiError(400, 'INVALID_REQUEST', 'The cluster does not use SASL, so the console needs no login.')
   }
   const address = addressOf(socket)
-  const signOn = await signOnView(deps.config.console, await mode.kafka.validator())
+  const validator = await mode.kafka.validator()
+  const signOn = await signOnView(deps.config.console, validator)
   const loggedOut: SessionView = { access: 'login-required', user: null, signOn, methods: mode.kafka.methods, readOnly, reason: null }
   const respond = (view: Partial<SessionView>, headers: Record<string, string> = {}): Response =>
     Response.json({ ...loggedOut, ...view }, { headers })
   if (action === 'describe') {
+    const probes = signOn !== undefined && new URL(request.url).searchParams.get(probeProviderParam) === 'true'
+    const isProviderUp = probes ? await validator?.probe?.isUp() : undefined
     const lookup = await findForView(mode, request, address)
-    return respond(lookup.kind === 'valid' ? userView(deps, lookup.login) : { reason: lookup.reason })
+    return respond({ isProviderUp, ...(lookup.kind === 'valid' ? userView(deps, lookup.login) : { reason: lookup.reason }) })
   }
   if (action === 'log-out')
     return respond({ logout: await mode.lifecycle.logOut(request, address) }, { 'Set-Cookie': setCookie(request, socket, null) })

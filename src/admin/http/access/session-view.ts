@@ -16,6 +16,9 @@ export const brokerHeader = 'X-Odradek-Broker'
  */
 export const logoutPath = '/logout'
 
+/** With this query parameter set to true, `GET /session` has `isProviderUp`. */
+export const probeProviderParam = 'probeProvider'
+
 export type LoginMethod = 'password' | 'token'
 
 export type Credentials = { readonly username: string; readonly password: string } | { readonly token: string }
@@ -59,6 +62,8 @@ export interface SessionView {
   readonly groups?: readonly string[] | undefined
   readonly groupsProblem?: string | undefined
   readonly signOn?: SignOnView | undefined
+  /** Only after `probeProviderParam`: whether the identity provider has just responded to the broker. */
+  readonly isProviderUp?: boolean | undefined
   readonly methods: readonly LoginMethod[]
   readonly readOnly: boolean
   /** Why the client is refused, its cookie is not accepted, or its login holds on one broker only. */

@@ -1,7 +1,7 @@
 // Logging in and out. ConsoleAccess serves these routes itself, because their caller has no session.
 import * as v from 'valibot'
 import type { SessionAction } from '../access/session-endpoint.ts'
-import { type LoginBody, logoutPath, type SessionView } from '../access/session-view.ts'
+import { type LoginBody, logoutPath, probeProviderParam, type SessionView } from '../access/session-view.ts'
 import { described, type Route } from './route.ts'
 
 const loginBody: v.GenericSchema<LoginBody> = v.union([
@@ -46,6 +46,10 @@ const response = v.object({
   groups: described(v.optional(v.array(v.string())), "The groups in the user's token, such as `Group:ops`."),
   groupsProblem: described(v.optional(v.string()), 'Why groups may be missing.'),
   signOn: described(v.optional(signOn), 'The settings for a login through OpenID Connect, if it is enabled.'),
+  isProviderUp: described(
+    v.optional(v.boolean()),
+    `With \`${probeProviderParam}\`: whether the identity provider has responded to the broker.`,
+  ),
   methods: v.array(v.picklist(['password', 'token'])),
   readOnly: v.boolean(),
   reason: v.nullable(v.string()),
@@ -61,7 +65,15 @@ function serving(action: SessionAction): Pick<Route, 'path' | 'response' | 'resp
 }
 
 export const sessionRoutes: readonly Route[] = [
-  { ...serving('describe'), id: 'getSession', method: 'GET', summary: "Describe the caller's access" },
+  {
+    ...serving('describe'),
+    id: 'getSession',
+    method: 'GET',
+    summary: "Describe the caller's access",
+    query: v.object({
+      [probeProviderParam]: described(v.optional(v.picklist(['true', 'false'])), 'Check that the identity provider is up.'),
+    }),
+  },
   {
     ...serving('log-in'),
     id: 'logIn',

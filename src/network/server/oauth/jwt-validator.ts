@@ -6,8 +6,9 @@ import { type Loaded, RefreshedValue } from '../../../base/refreshed-value.ts'
 import { type Millis, NEVER, type Timestamp } from '../../../base/units.ts'
 import type { OAuthValidatorSettings } from '../../../config/oauth-validator-settings.ts'
 import { signOnKeys } from '../../../config/tables/sign-on.ts'
-import { discover, type DiscoveredProvider, fetchDocument } from './discovery.ts'
+import { discover, type DiscoveredProvider, fetchDocument, providerRequest } from './discovery.ts'
 import { isIdToken } from './id-token.ts'
+import { ProviderProbe } from './provider-probe.ts'
 import { type TokenPrincipal, tokenPrincipal } from './token-principal.ts'
 
 export interface TokenRefusal {
@@ -35,6 +36,8 @@ export class JwtValidator {
   readonly settings: OAuthValidatorSettings
   /** Loaded on first use. Null without a discovery URL. */
   readonly metadata: RefreshedValue<DiscoveredProvider> | null
+  /** Null without a discovery URL. */
+  readonly probe: ProviderProbe | null
   private readonly jose: typeof Jose
   private readonly ports: ValidatorPorts
   private readonly keys: RefreshedValue<JWTVerifyGetKey>
@@ -54,6 +57,7 @@ export class JwtValidator {
       expiresAfterMs: NEVER,
     })
     this.metadata = discoveryUrl === null ? null : new RefreshedValue(ports.clock, settings.endpoint, () => load(discoveryUrl))
+    this.probe = discoveryUrl === null ? null : new ProviderProbe(ports, providerRequest(settings, discoveryUrl))
     this.keys = new RefreshedValue(ports.clock, settings.endpoint, () => this.loadKeys())
     void this.keys.refresh()
     if (settings.issuer === null) this.warnOfUnverified('issuer')
