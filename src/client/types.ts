@@ -455,7 +455,10 @@ export interface RegistryCodecOptions {
    * at the first `send`.
    */
   readonly schema?: string | object | undefined
-  /** Default: the topic's name with `-key` or `-value`. */
+  /**
+   * It can name a context of Confluent's registry, as in `:.eu:orders-value`. A reader looks ids up in the subject's context.
+   * Default: the topic's name with `-key` or `-value`. For a dead letter, the name of its original topic.
+   */
   readonly subject?: string | undefined
 }
 

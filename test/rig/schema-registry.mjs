@@ -26,7 +26,9 @@ export async function startSchemaRegistry() {
   const authority = new TestAuthority()
   const { key, certificate } = authority.issue({ subject: 'CN=registry', hosts: ['127.0.0.1'] })
   const server = createServer({ key, cert: certificate }, ({ url = '', headers }, response) => {
-    const found = versions.find(({ id, subject }) => new RegExp(`^/(schemas/ids/${id}|subjects/${subject}/versions/(1|latest))$`).test(url))
+    const found = versions.find(({ id, subject }) =>
+      new RegExp(`^/(schemas/ids/${id}|subjects/${subject}/versions/(1|latest))(\\?|$)`).test(url),
+    )
     if (headers.authorization !== `Basic ${btoa('reader:secret')}`) response.writeHead(401).end()
     else if (url === '/subjects') response.end(JSON.stringify(versions.map((it) => it.subject)))
     else response.writeHead(found ? 200 : 404).end(JSON.stringify(found ?? { error_code: 40403 }))

@@ -2,6 +2,7 @@
 import { settingsBesides } from '../../coordinators/schemas/dropped.ts'
 import type { RegistryClient, StoredVersion } from '../../client/registry/registry-client.ts'
 import { RegistryError, unlessMissing } from '../../client/registry/registry-error.ts'
+import { qualifiedReferences } from '../../client/registry/subjects.ts'
 
 export interface ImportResult {
   readonly imported: { readonly subject: string; readonly version: number; readonly id: number }[]
@@ -27,6 +28,7 @@ interface SourceVersion {
 }
 
 const keyOf = ({ subject, version }: Pick<StoredVersion, 'subject' | 'version'>): string => `${subject}@${version}`
+const referenceKeysOf = ({ subject, references }: StoredVersion): string[] => qualifiedReferences(subject, references).map(keyOf)
 
 export async function importSchemas(
   source: RegistryClient,
@@ -38,12 +40,12 @@ export async function importSchemas(
   await target.setting('compatibility', null)
   const subjects = await source.subjects({ deleted: true })
   const versions = referencesFirst(await readVersions(source, subjects, onProgress))
-  const referenced = new Set(versions.flatMap((it) => it.stored.references.map(keyOf)))
+  const referenced = new Set(versions.flatMap((it) => referenceKeysOf(it.stored)))
   const failed = new Set<string>()
 
   async function copy(stored: StoredVersion): Promise<void> {
     const { subject, version, id } = stored
-    const lacking = stored.references.map(keyOf).find((it) => failed.has(it))
+    const lacking = referenceKeysOf(stored).find((it) => failed.has(it))
     if (lacking !== undefined) throw new RegistryError('refused', `its reference ${lacking} was not imported`)
     const wasPresent = await isPresent(target, stored)
     const holder = stored.guid ? await unlessMissing(target.stored(stored.guid)) : null
@@ -147,7 +149,7 @@ function referencesFirst(versions: readonly SourceVersion[]): SourceVersion[] {
   function visit(version: SourceVersion | undefined): void {
     if (version === undefined || !unvisited.delete(version)) return
     visit(version.previous)
-    for (const it of version.stored.references) visit(byKey.get(keyOf(it)))
+    for (const key of referenceKeysOf(version.stored)) visit(byKey.get(key))
     ordered.push(version)
   }
   versions.forEach(visit)

@@ -14,14 +14,23 @@ const cachedCharsMax = 16 * 1024 * 1024
 const entryOverheadChars = 2_048
 /** Ids are immutable, but a development registry reuses them after a restart. */
 const refreshAfterMs: Millis = 300_000
-const failedLookupsMax = 20
+/** The lookup of a missing id takes two requests: with the subject, and without. */
+const failedLookupsMax = 10
 const scopesMax = 1_000
 
-/** Schemas by id, and recent failures to get or use them. */
+/** Each context counts its own ids, and only the registry knows the context of a subject. */
+export interface SchemaName {
+  readonly id: SchemaId
+  readonly subject: string
+}
+
+const keyOf = ({ id, subject }: SchemaName): string => `${id} ${subject}`
+
+/** Schemas by id and subject, and recent failures to get or use them. */
 export class SchemaCache {
   private readonly clock: Clock
   private readonly client: RegistryClient
-  private readonly entries = new BoundedCache<SchemaId, { readonly found: Schema | Problem; readonly expiresAt: Millis }>(cachedCharsMax)
+  private readonly entries = new BoundedCache<string, { readonly found: Schema | Problem; readonly expiresAt: Millis }>(cachedCharsMax)
   private readonly failures = new BoundedCache<string, { count: number; readonly expiresAt: Millis }>(scopesMax)
   private absentUntil: Millis = -Infinity
 
@@ -34,9 +43,9 @@ export class SchemaCache {
    * Null if there is no registry. Other binary data can look like a new schema id in every record, so the failed lookups of each `scope`
    * have a rate limit.
    */
-  async get(id: SchemaId, scope: string): Promise<Schema | Problem | null> {
+  async get(name: SchemaName, scope: string): Promise<Schema | Problem | null> {
     const now = this.clock.mono()
-    const entry = this.entries.get(id)
+    const entry = this.entries.get(keyOf(name))
     if (entry !== undefined && now < entry.expiresAt) return entry.found
     const stale = entry !== undefined && 'schema' in entry.found ? entry.found : null
     if (now < this.absentUntil) return stale
@@ -46,7 +55,7 @@ export class SchemaCache {
     if (failures.count >= failedLookupsMax)
       return stale ?? { problem: `the schema was not requested, because the lookups of ${failedLookupsMax} other ids have just failed` }
     try {
-      return this.set(id, await this.client.schema(id))
+      return this.set(name, await this.client.schema(name.id, name.subject))
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error
       if (error.kind === 'absent') {
@@ -54,13 +63,13 @@ export class SchemaCache {
         return stale
       }
       if (error.kind !== 'unavailable') failures.count += 1
-      return this.set(id, stale ?? { problem: error.message, isRegistryFailure: error.kind !== 'missing' })
+      return this.set(name, stale ?? { problem: error.message, isRegistryFailure: error.kind !== 'missing' })
     }
   }
 
-  set(id: SchemaId, found: Schema | Problem): Schema | Problem {
+  set(name: SchemaName, found: Schema | Problem): Schema | Problem {
     const [lifetimeMs, chars] = 'schema' in found ? [refreshAfterMs, found.chars] : [retryAfterMs, 0]
-    this.entries.set(id, { found, expiresAt: this.clock.mono() + lifetimeMs }, entryOverheadChars + chars)
+    this.entries.set(keyOf(name), { found, expiresAt: this.clock.mono() + lifetimeMs }, entryOverheadChars + chars)
     return found
   }
 }

@@ -111,7 +111,10 @@ test('records keep their order across pages, GUID headers, bad schemas and bad p
   assert.match(badSchema ?? '', /JSON/)
   assert.match(badPayload ?? '', /end|truncated/)
   assert.deepEqual(others, ['42', 'null', '\0\0\0\0\0\0\0A'])
-  assert.equal(requests.length, 3)
+  assert.deepEqual(
+    requests.map((it) => it.url.replace('http://a.test/schemas/', '')),
+    ['ids/1?subject=t-key', 'ids/1?subject=t-value', 'ids/2?subject=t-value', 'guids/abababab-abab-abab-abab-abababababab'],
+  )
 })
 
 test('dead servers cost one request per interval, and known schemas stay usable', async (t) => {
@@ -136,12 +139,18 @@ test('binary keys neither flood the registry nor hide the values', async (t) => 
 })
 
 test('circular references end, and endless ones are refused', async (t) => {
-  const referring = (name: string) => ({ id: 1, version: 1, schema: '{}', references: [{ name, subject: 'a/b', version: 1 }] })
+  const referring = (name: string) => ({
+    subject: 's',
+    id: 1,
+    version: 1,
+    schema: '{}',
+    references: [{ name, subject: 'a/b', version: 1 }],
+  })
   const { registry, requests } = setUp(t, () => referring('same'))
-  assert.deepEqual((await registry.client.schema(1)).references, [{ name: 'same', schema: '{}' }])
+  assert.deepEqual((await registry.client.schema(1, 't-value')).references, [{ name: 'same', schema: '{}' }])
   assert.equal(requests[1]?.url, 'http://a.test/subjects/a%2Fb/versions/1?deleted=true')
   let count = 0
-  await assert.rejects(setUp(t, () => referring(String(count++))).registry.client.schema(1), /more than 2000 references/)
+  await assert.rejects(setUp(t, () => referring(String(count++))).registry.client.schema(1, 't-value'), /more than 2000 references/)
 })
 
 test('an OAuth token is requested once and sent with every request', async (t) => {
@@ -152,7 +161,7 @@ test('an OAuth token is requested once and sent with every request', async (t) =
     'bearer.auth.logical.cluster': 'sr',
   }
   const { registry, requests } = setUp(t, (path) => (path === '/token' ? { access_token: 'abc' } : { schema: '"int"' }), options)
-  for (const id of [1, 2]) await registry.client.schema(id)
+  for (const id of [1, 2]) await registry.client.schema(id, 't-value')
   const headers = { authorization: 'Bearer abc', 'target-sr-cluster': 'sr' }
   assert.deepEqual(
     requests.map((it) => it.headers),
@@ -193,12 +202,12 @@ test('transient failures are retried three times, after the delay that the serve
     return requests.length
   }
   statuses.push(429, 500, 503)
-  const found = registry.client.schema(1)
+  const found = registry.client.schema(1, 't-value')
   assert.equal(await countAfter(1_999), 1)
   assert.equal(await countAfter(1, 2_000, 2_000), 4)
   assert.equal((await found).schema, '"int"')
   statuses.push(408, 502, 504, 429)
-  const failed = assert.rejects(registry.client.schema(1), /unavailable: HTTP status 429/)
+  const failed = assert.rejects(registry.client.schema(1, 't-value'), /unavailable: HTTP status 429/)
   assert.equal(await countAfter(2_000, 2_000, 2_000, 2_000), 8)
   await failed
 })
@@ -207,5 +216,5 @@ test('a route that the registry does not implement is not an outage', async (t) 
   const { registry, statuses } = setUp(t, () => ({ schema: '"int"' }))
   statuses.push(501)
   await assert.rejects(registry.client.setting('mode', null), { kind: 'unusable' })
-  assert.equal((await registry.client.schema(1)).schema, '"int"')
+  assert.equal((await registry.client.schema(1, 't-value')).schema, '"int"')
 })

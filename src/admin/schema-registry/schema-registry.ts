@@ -9,7 +9,8 @@ import type { CodecWorker } from './codec-worker.ts'
 import type { CodecTask } from './conversions.ts'
 import { RegistryClient, type RegistryTransport, type Schema, type SubjectVersion } from '../../client/registry/registry-client.ts'
 import { RegistryError } from '../../client/registry/registry-error.ts'
-import { type Problem, SchemaCache } from './schema-cache.ts'
+import { writerSubject } from '../../client/registry/subjects.ts'
+import { type Problem, SchemaCache, type SchemaName } from './schema-cache.ts'
 import { framed, frameOf, schemaIdHeaders } from '../../client/registry/wire-format.ts'
 
 export interface SchemaChoice {
@@ -26,10 +27,9 @@ export type FieldFiles = { readonly [name in FieldName]?: SchemaChoice | undefin
 
 type Draft = { -readonly [name in keyof DecodedRecord]: DecodedRecord[name] }
 
-interface PendingField {
+interface PendingField extends SchemaName {
   readonly record: Draft
   readonly name: FieldName
-  readonly id: SchemaId
   readonly task: CodecTask
 }
 
@@ -137,7 +137,9 @@ export class SchemaRegistry implements RecordDecoder {
         const [field, file, frame] = [stored[name], files[name], frameOf(stored, name)]
         const id = file === undefined ? frame?.id : fileId
         if (field === null || id === undefined) continue
-        const schema = file ? (this.suspended.get(file.schema) ?? file.schema) : await this.schemas.get(id, `${record.topic} ${name}`)
+        const subject = writerSubject(stored.topic, name, stored.headers)
+        const scope = `${stored.topic} ${name}`
+        const schema = file ? (this.suspended.get(file.schema) ?? file.schema) : await this.schemas.get({ id, subject }, scope)
         if (schema === null) continue
         if ('problem' in schema && schema.isRegistryFailure === true) record.registryFailure = schema.problem
         if ('problem' in schema || field.length > fieldBytesMax) {
@@ -146,7 +148,7 @@ export class SchemaRegistry implements RecordDecoder {
         }
         const hasIdHeader = frame !== null && frame.body.length >= field.length
         const inputs = { prefixed: frame?.body.toString('latin1'), bare: file && !hasIdHeader ? field.toString('latin1') : undefined }
-        page.fields.push({ record, name, id, task: { type: 'decode', schema, message: file?.message, ...inputs } })
+        page.fields.push({ record, name, id, subject, task: { type: 'decode', schema, message: file?.message, ...inputs } })
       }
       page.records.push(record)
       bytes += contentBytes(record)
@@ -174,7 +176,7 @@ export class SchemaRegistry implements RecordDecoder {
     assert(failed !== undefined, 'the thread reported an unknown task')
     const { schema } = failed.task
     if (failed.id === fileId) this.suspended.set(schema, results)
-    else this.schemas.set(failed.id, { problem: results.problem })
+    else this.schemas.set(failed, { problem: results.problem })
     for (const field of fields) if (field.task.schema === schema) complete(field, results)
     return fields.filter((it) => it.task.schema !== schema)
   }

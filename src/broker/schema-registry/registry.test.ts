@@ -166,6 +166,10 @@ test("a topic's ACLs cover its subjects and their references", async () => {
   assert.deepEqual(await call('GET /subjects', undefined, may), ['orders-value'])
   const steps: [number, string, object?][] = [
     [200, 'GET /schemas/ids/2'],
+    // Readers send a subject with an id. It needs no right, and grants none.
+    [200, 'GET /schemas/ids/2?subject=secret-value'],
+    [200, 'GET /schemas/ids/1/versions?subject=missing-value&deleted=true'],
+    [40301, 'GET /schemas/ids/3?subject=orders-value'],
     [200, 'GET /subjects/common%2Fa/versions/1'],
     [200, 'POST /subjects/common%2Fa/versions', avro('A')],
     [200, 'POST /subjects/orders-key/versions', avro('K')],

@@ -1,5 +1,6 @@
 import { parse, stringify } from 'lossless-json'
 import { importSchemas } from '../../admin/schema-registry/import-schemas.ts'
+import { qualifiedReferences } from '../../client/registry/subjects.ts'
 import { RegistryClient, type SettingName, type StoredSchema } from '../../client/registry/registry-client.ts'
 import { unlessMissing } from '../../client/registry/registry-error.ts'
 import { clusterTransport } from '../../client/registry/transports.ts'
@@ -65,13 +66,15 @@ export async function show(
 ): Promise<void> {
   if ((choice === undefined) === (id === undefined)) throw usageError('Pass either a subject or --id.')
   const { client } = openRegistry(context, schemaRegistry)
-  const found = await explained<StoredSchema>('show the schema', async () =>
+  const found = await explained<StoredSchema & { readonly subject?: string }>('show the schema', async () =>
     id === undefined ? client.version(...parseSubject(choice ?? ''), { deleted }) : { id, ...(await client.stored(id)) },
   )
   const text = indented(found).trimEnd()
   if (context.flags.output !== 'json' && context.terminal.stdout.isTTY !== true) await context.write(`${text}\n`)
   else context.print(found, () => text.replaceAll('\t', '  ').split(/\r?\n/))
-  if (context.flags.output !== 'json') for (const it of found.references) context.note(`Reference: ${it.name}=${it.subject}@${it.version}`)
+  if (context.flags.output === 'json') return
+  for (const it of qualifiedReferences(found.subject ?? '', found.references))
+    context.note(`Reference: ${it.name}=${it.subject}@${it.version}`)
 }
 
 function indented({ schema }: StoredSchema): string {

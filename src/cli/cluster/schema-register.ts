@@ -1,6 +1,7 @@
 // `schema register` and `schema check`. An imported file has the subject of its reference's name, as with Confluent's serializers.
 import type { SchemaType } from '../../client/records/decoded-record.ts'
 import type { StoredSchema } from '../../client/registry/registry-client.ts'
+import { inContextOf } from '../../client/registry/subjects.ts'
 import { RegistryError, unlessMissing } from '../../client/registry/registry-error.ts'
 import { allImports, flattened, type LinkedFile, linkFiles, schemaTypeOf } from '../../admin/schema-registry/schema-files.ts'
 import type { SchemaRegistry } from '../../admin/schema-registry/schema-registry.ts'
@@ -38,7 +39,7 @@ export function register(context: Context, subject: string, path: string, flags:
     return { subject: name, version, id, created: before === null, text }
   }
   return explained(`register ${subject}`, async () => {
-    const schema = await loadSchema(context, registry, path, flags, async (name, imported) => {
+    const schema = await loadSchema(context, registry, subject, path, flags, async (name, imported) => {
       const { version, created, text } = await add(name, imported)
       if (created) context.note(text)
       return version
@@ -52,7 +53,7 @@ export function check(context: Context, subject: string, path: string, flags: Fi
   const registry = openRegistry(context, flags.schemaRegistry)
   const { client } = registry
   return explained(`check ${path}`, async () => {
-    const schema = await loadSchema(context, registry, path, flags, async (name, imported) => {
+    const schema = await loadSchema(context, registry, subject, path, flags, async (name, imported) => {
       const found = await client.lookUp(name, imported)
       if (found !== null) return found.version
       throw new RegistryError(
@@ -74,10 +75,11 @@ export function check(context: Context, subject: string, path: string, flags: Fi
   })
 }
 
-/** Validates the file with its imports, and then calls `versionOf` for each imported file, after those that it uses. */
+/** Validates the file with its imports, and then calls `versionOf` for each imported file, after those that it uses. References are in the context of `owner`. */
 async function loadSchema(
   context: Context,
   registry: SchemaRegistry,
+  owner: string,
   path: string,
   flags: FileFlags,
   versionOf: (subject: string, schema: StoredSchema) => Promise<number>,
@@ -89,11 +91,12 @@ async function loadSchema(
     const [, name, choice] = /^(.+?)=(.+)$/.exec(text) ?? []
     if (name === undefined || choice === undefined)
       throw usageError(`Invalid reference '${text}': expected name=subject or name=subject@version.`)
-    const { subject, version } = await registry.client.version(...parseSubject(choice))
+    const [subject, wanted] = parseSubject(choice)
+    const { version } = await registry.client.version(inContextOf(owner, subject), wanted)
     given.push({ name, subject, version })
   }
   const references = new Map(given.map((it) => [it.name, it]))
-  const registered = (await registry.client.withReferences({ schemaType, schema: '', references: given })).references
+  const registered = (await registry.client.withReferences({ schemaType, schema: '', references: given }, owner)).references
   const findFile = finderBeside(file, schemaType)
   const root = linkFiles(schemaType, file, (name, importer) => (references.has(name) ? { name, text: '' } : findFile(name, importer)))
   const local = flattened(schemaType, root)
@@ -106,7 +109,8 @@ async function loadSchema(
   })
   const imports = allImports(root)
   for (const [name, imported] of imports)
-    if (!references.has(name)) references.set(name, { name, subject: name, version: await versionOf(name, stored(imported)) })
+    if (!references.has(name))
+      references.set(name, { name, subject: name, version: await versionOf(inContextOf(owner, name), stored(imported)) })
   return stored(
     root,
     given.filter((it) => !imports.has(it.name)),

@@ -1,7 +1,7 @@
 // Avro, Protobuf and JSON Schema in Confluent's wire format. An application trusts its registry, so the codecs run in its own thread.
-import type { SchemaId } from '../records/decoded-record.ts'
 import { RegistryClient, type RegistryTransport } from '../registry/registry-client.ts'
 import { RegistryError } from '../registry/registry-error.ts'
+import { writerSubject } from '../registry/subjects.ts'
 import { clusterTransport, urlTransport } from '../registry/transports.ts'
 import { framed, frameIn, joinMessageIndexes, maybeSplitMessageIndexes } from '../registry/wire-format.ts'
 import { backoffMs } from '../../base/backoff.ts'
@@ -21,6 +21,8 @@ const retryBackoff = { firstMs: 100, maxMs: 2_000 }
 const quietRetries = 5
 /** These failures are not the record's fault, so they must not use up its attempts and make it a dead letter. */
 const retriedWhenReading: readonly RegistryError['kind'][] = ['unavailable', 'denied', 'absent']
+/** Headers name the subject of a dead letter, so a producer could name ever new ones. */
+const readersMax = 100_000
 
 /** A rejection ends the lookup. */
 type BeforeRetry = (error: OdradekError, retries: number) => Promise<void>
@@ -44,8 +46,11 @@ export function clientFormats(
 export class RegistryFormats implements Formats {
   private readonly beforeRetry: BeforeRetry
   private readonly registry: RegistryClient
-  private readonly writers = new Cache<string, { readonly id: number; readonly codec: ValueCodec }>()
-  private readonly readers = new Cache<SchemaId, ValueCodec>()
+  private readonly writers = new Cache<{ readonly id: number; readonly codec: ValueCodec }>()
+  /** By id and subject, because only the response shows the context of an id. */
+  private readonly readers = new Cache<ValueCodec>(readersMax)
+  /** By the schema's text, so that topics with the same schema share its codec. */
+  private readonly compiledReaders = new Cache<ValueCodec>()
 
   constructor(clock: Pick<Clock, 'mono'>, send: RegistryTransport, beforeRetry: BeforeRetry) {
     const transport: RegistryTransport = async (request) => {
@@ -70,13 +75,15 @@ export class RegistryFormats implements Formats {
     })
   }
 
-  decode(format: Format, bytes: Buffer, { part, headers }: CodecContext): unknown {
+  decode(format: Format, bytes: Buffer, { topic, part, headers }: CodecContext): unknown {
     const frame = frameIn(bytes, part, headers)
     if (frame === null) throw new Error('it does not start with a schema id')
     const { id, body } = frame
-    const reader = this.readers.get(format, id, async () =>
-      compile(format, await this.retrying(retriedWhenReading, () => this.registry.schema(id)), ownSchema(format)),
-    )
+    const subject = format.subject ?? writerSubject(topic, part, headers)
+    const reader = this.readers.get(format, `${id} ${subject}`, async () => {
+      const schema = await this.retrying(retriedWhenReading, () => this.registry.schema(id, subject))
+      return this.compiledReaders.get(format, JSON.stringify(schema), () => compile(format, schema, ownSchema(format)))
+    })
     return andThen(reader, (codec) => {
       const indexed = codec.hasMessageAt && maybeSplitMessageIndexes(body, codec.hasMessageAt)
       return indexed ? codec.decode(indexed.payload, indexed.messageIndexes) : codec.decode(body)
@@ -92,7 +99,7 @@ export class RegistryFormats implements Formats {
     const id = found?.id ?? (await this.registry.register(subject, stored))
     if (schema.type !== 'PROTOBUF') return { id, schema }
     // Readers resolve message indexes in the registered text. With normalization, it can count map entries differently.
-    return { id, schema: { ...schema, schema: (found ?? (await this.registry.stored(id))).schema } }
+    return { id, schema: { ...schema, schema: (found ?? (await this.registry.stored(id, subject))).schema } }
   }
 
   private async retrying<T>(kinds: readonly RegistryError['kind'][], attempt: () => Promise<T>): Promise<T> {
@@ -123,14 +130,21 @@ async function compile({ type, options, loadCompiler }: Format, source: SchemaSo
   return (await loadCompiler())(source, reader, options)
 }
 
-class Cache<Key, Value> {
-  private readonly byFormat = new WeakMap<Format, Map<Key, MaybePromise<Value>>>()
+class Cache<Value> {
+  private readonly byFormat = new WeakMap<Format, Map<string, MaybePromise<Value>>>()
+  private readonly sizeMax: number
 
-  get(format: Format, key: Key, load: () => Promise<Value>): MaybePromise<Value> {
+  /** A format with `sizeMax` entries starts again without any. */
+  constructor(sizeMax = Infinity) {
+    this.sizeMax = sizeMax
+  }
+
+  get(format: Format, key: string, load: () => Promise<Value>): MaybePromise<Value> {
     let entries = this.byFormat.get(format)
-    if (entries === undefined) this.byFormat.set(format, (entries = new Map<Key, MaybePromise<Value>>()))
+    if (entries === undefined) this.byFormat.set(format, (entries = new Map<string, MaybePromise<Value>>()))
     const found = entries.get(key)
     if (found !== undefined) return found
+    if (entries.size >= this.sizeMax) entries.clear()
     const loading = load()
     entries.set(key, loading)
     loading.then(

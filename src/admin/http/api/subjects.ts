@@ -5,6 +5,7 @@ import { matching, pageOf } from '../../paging.ts'
 import { schemaTypes } from '../../../client/records/decoded-record.ts'
 import type { RegistryClient } from '../../../client/registry/registry-client.ts'
 import { RegistryError } from '../../../client/registry/registry-error.ts'
+import { qualifiedReferences, withoutContext } from '../../../client/registry/subjects.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { externalUrls, withRegistry } from './registry-access.ts'
@@ -37,7 +38,7 @@ const subjectSchema = v.object({
 export type SubjectSchema = Shape<typeof subjectSchema>
 
 function topicOf(subject: string): string | undefined {
-  return /^([\w.-]+)-(?:key|value)$/.exec(subject)?.[1]
+  return /^([\w.-]+)-(?:key|value)$/.exec(withoutContext(subject))?.[1]
 }
 
 function visibleTopicOf({ broker, caller }: RequestContext, subject: string): string | null {
@@ -114,8 +115,8 @@ export const subjectRoutes: readonly Route[] = [
     response: subjectSchema,
     handle: (context, { params }) =>
       withSubject(context, params.subject, async (client) => {
-        const { version, id, schemaType, schema, references } = await client.version(params.subject, params.version)
-        return { version, id, type: schemaType, schema, references }
+        const { subject, version, id, schemaType, schema, references } = await client.version(params.subject, params.version)
+        return { version, id, type: schemaType, schema, references: qualifiedReferences(subject, references) }
       }),
   }),
 ]
