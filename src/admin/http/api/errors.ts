@@ -33,6 +33,8 @@ const statusPatterns: readonly (readonly [RegExp, ErrorStatus])[] = [
   [/_AUTHORIZATION_FAILED$|^TOPIC_DELETION_DISABLED$/, 403],
   [/^UNKNOWN_TOPIC_|_NOT_FOUND$|^BROKER_ID_NOT_REGISTERED$/, 404],
   [/_ALREADY_EXISTS$|_IN_PROGRESS$|^NON_EMPTY_GROUP$|^GROUP_SUBSCRIBED_TO_TOPIC$|^UNKNOWN_MEMBER_ID$/, 409],
+  // Transient for a producer. Here it means that the admin layer has found a recreated topic, before any change.
+  [/^INCONSISTENT_TOPIC_ID$/, 400],
   [/_TOO_LARGE$/, 413],
   [/^THROTTLING_QUOTA_EXCEEDED$/, 429],
   [/^UNKNOWN_SERVER_ERROR$|^CORRUPT_MESSAGE$/, 500],
