@@ -1,11 +1,13 @@
 // @needs own-process
 import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { test } from 'node:test'
 import { planMemory } from '../config/memory-plan.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
 import { logMemoryBudgets } from './memory-limit.ts'
 import { loadServerConfig } from './server-properties.ts'
-import { containerMemoryBytes, devNodesVariable } from './system/container-memory.ts'
+import { containerMemory, devNodesVariable } from './system/container-memory.ts'
 import { collectUnderPressure } from './system/pressure-gc.ts'
 
 const MiB = 2 ** 20
@@ -21,15 +23,25 @@ function startLog(...overrides: string[]): string {
 }
 
 test("a node logs the budgets of its container's limit, and warns below the minimum", (t) => {
-  t.mock.method(process, 'constrainedMemory', () => 512 * MiB)
-  assert.match(startLog(), /^info: The memory limit is 512 MiB\. .*requests 42 MiB.*$/)
+  const files = new Map([
+    ['/proc/self/cgroup', '0::/a.slice/b.service\n'],
+    ['/sys/fs/cgroup/a.slice/memory.max', `${512 * MiB}\n`],
+  ])
+  t.mock.method(fs, 'readFileSync', (path: string) => files.get(path) ?? '')
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.restoreAll()
+    syncBuiltinESMExports()
+  })
+  assert.match(startLog('odradek.memory.limit.bytes=314572800'), /^info: The memory limit is 300 MiB\. /)
+  assert.match(startLog(), /^info: The memory limit is 512 MiB, from \/sys\/fs\/cgroup\/a\.slice\/memory\.max\. .*requests 42 MiB.*$/)
   assert.match(startLog('odradek.server.brokers=3'), /warn: .* for 3 brokers, below the minimum of 800 MiB.* run fewer brokers/)
   assert.match(startLog('odradek.memory.limit.bytes=0'), /^info: There is no memory limit\. .*requests 256 MiB.*$/)
 })
 
-test('values that stand for no limit are ignored, and the nodes of odradek dev share the limit', () => {
-  for (const reported of [0, 2 ** 63, 2 ** 64]) assert.equal(containerMemoryBytes(reported, {}), null)
-  assert.equal(containerMemoryBytes(600 * MiB, { [devNodesVariable]: '3' }), 200 * MiB)
+test('the nodes of odradek dev share the limit', () => {
+  assert.equal(containerMemory(null, { [devNodesVariable]: '3' }), null)
+  assert.equal(containerMemory({ bytes: 600 * MiB, source: 'memory.max' }, { [devNodesVariable]: '3' })?.bytes, 200 * MiB)
 })
 
 test('garbage is collected only near the limit, and again only after further growth', async () => {

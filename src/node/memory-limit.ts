@@ -3,6 +3,7 @@ import type { Log, Ports } from '../base/ports.ts'
 import { inMebibytes } from '../config/memory-plan.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { limitFrameMemory } from '../protocol/frame-memory.ts'
+import { containerMemory } from './system/container-memory.ts'
 import { collectUnderPressure } from './system/pressure-gc.ts'
 
 export function applyMemoryLimit({ clock, log }: Pick<Ports, 'clock' | 'log'>, config: ServerConfig): void {
@@ -24,6 +25,9 @@ export function logMemoryBudgets(log: Log, config: ServerConfig): void {
   }
   const { count } = config.serverBrokers
   const limit = `The memory limit is ${inMebibytes(sizes.limitBytes)}${count > 1 ? ` for ${count} brokers` : ''}`
+  // Other programs can share the limit of a parent cgroup, which only the file's path shows.
+  const container = containerMemory()
+  const source = container?.bytes === sizes.limitBytes ? `, from ${container.source}` : ''
   const list = Object.entries({
     requests: sizes.requestBytes,
     'largest request': sizes.largestRequestBytes,
@@ -41,7 +45,7 @@ export function logMemoryBudgets(log: Log, config: ServerConfig): void {
   log.write(
     'info',
     'memory-budget',
-    `${isLimited ? limit : 'There is no memory limit'}. Budgets of this process: ${list.join(', ')}.`,
+    `${isLimited ? limit + source : 'There is no memory limit'}. Budgets of this process: ${list.join(', ')}.`,
     fields,
   )
   if (sizes.limitBytes >= limitBytesMin) return

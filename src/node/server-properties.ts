@@ -17,7 +17,7 @@ import { kafkaLogDirectory, localLogDirectory } from './local-defaults.ts'
 import { misreadDirectories } from './misread-directories.ts'
 import { readPropertiesFile } from './properties-file.ts'
 import { memoryLimitKey } from '../config/memory-plan.ts'
-import { containerMemoryBytes } from './system/container-memory.ts'
+import { containerMemory } from './system/container-memory.ts'
 import { pathExists } from './system/files.ts'
 
 /** Stands for the file in messages about a node that has none. */
@@ -103,9 +103,9 @@ export function entryOfOverride(text: string): PropertyEntry {
 }
 
 function withContainerLimit(entries: readonly PropertyEntry[]): readonly PropertyEntry[] {
-  const bytes = containerMemoryBytes()
-  if (bytes === null || entries.some(({ name }) => name === memoryLimitKey)) return entries
-  return [...entries, { name: memoryLimitKey, value: String(bytes), line: 0 }]
+  const limit = containerMemory()
+  if (limit === null || entries.some(({ name }) => name === memoryLimitKey)) return entries
+  return [...entries, { name: memoryLimitKey, value: String(limit.bytes), line: 0 }]
 }
 
 /** Every command finds the same directory, so a start uses the one that `storage format` has written. @throws StartProblem */

@@ -1,12 +1,9 @@
-import { totalmem } from 'node:os'
+import { cgroupMemoryLimit, type MemoryLimit } from './cgroup-memory.ts'
 
 /** `odradek dev` sets this variable to the number of its nodes, which share one container. */
 export const devNodesVariable = 'ODRADEK_DEV_NODES'
 
-/**
- * This node's part of the cgroup's memory limit, or null. Without a limit, Node reports undefined, 0 or a huge number, depending on its
- * version and on that of the cgroup.
- */
-export function containerMemoryBytes(reported = process.constrainedMemory(), env = process.env): number | null {
-  return reported > 0 && reported < totalmem() ? Math.floor(reported / (Number(env[devNodesVariable]) || 1)) : null
+/** This node's part of the cgroup's memory limit, or null. */
+export function containerMemory(limit = cgroupMemoryLimit(), env = process.env): MemoryLimit | null {
+  return limit && { ...limit, bytes: Math.floor(limit.bytes / (Number(env[devNodesVariable]) || 1)) }
 }
