@@ -1,5 +1,6 @@
 // Project rules that no linter checks: layers, the replicated core's boundary, import cycles, I/O classes, banned globals, matches on
-// messages, hidden file errors, links in docs and unused files. Prints each violation with its location, and exits 1 if there is any.
+// messages, hidden file errors, TLS trust, links in docs and unused files. Prints each violation with its location,
+// and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
@@ -13,6 +14,7 @@ import { linksOf, proseOf } from './lib/markdown-links.mjs'
 import { messageMatches } from './lib/message-matches.mjs'
 import { root } from './lib/paths.mjs'
 import { versionProblems } from './lib/release-checks.mjs'
+import { tlsTrustProblem } from './lib/tls-trust.mjs'
 
 /**
  * The layer and I/O class of each directory of src/. A directory imports only from itself and lower layers; `mayImport` lists exceptions
@@ -255,6 +257,11 @@ for (const file of [...sources, ...walk(join(root, 'console'), (name) => /\.tsx?
 for (const file of sources) {
   for (const { line, problem } of hiddenFileErrors(sourceName(file), withoutComments(readFileSync(file, 'utf8'))))
     report(file, line, problem)
+}
+
+for (const file of sources) {
+  const problem = tlsTrustProblem(`src/${sourceName(file)}`, withoutComments(readFileSync(file, 'utf8')))
+  if (problem !== null) report(file, 0, problem)
 }
 
 // Unused files. Entry points are started by name, so nothing imports them.

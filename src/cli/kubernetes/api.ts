@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
+import { trustOptions } from '../../node/tls/trust-options.ts'
 
 const requestTimeoutMs: Millis = 30_000
 const defaultAccountDirectory = '/var/run/secrets/kubernetes.io/serviceaccount'
@@ -63,7 +64,8 @@ export function inClusterApi(env: NodeJS.ProcessEnv = process.env): KubernetesAp
       // Node does not frame the body of a DELETE by itself.
       ...(body && { 'content-length': Buffer.byteLength(JSON.stringify(body)) }),
     }
-    const options = { host, port, method, path, headers, ca: read('ca.crt'), agent: false, signal: AbortSignal.timeout(requestTimeoutMs) }
+    const trust = trustOptions(read('ca.crt'))
+    const options = { host, port, method, path, headers, ...trust, agent: false, signal: AbortSignal.timeout(requestTimeoutMs) }
     const { status, content } = await new Promise<IncomingMessage>((resolve, reject) => {
       request(options, resolve).on('error', reject).end(JSON.stringify(body))
     })

@@ -7,6 +7,7 @@ import { lazyPackage } from '../../base/lazy-package.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { trustOptions } from '../tls/trust-options.ts'
 import { type Exchange, exchange, type Reply } from './http-exchange.ts'
 import type { HttpProxy } from './proxy.ts'
 
@@ -67,7 +68,7 @@ function withSharedBuffer(options: AgentOptions): AgentOptions & { readonly onre
 
 export function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, signal }: PoolSettings): HttpAgent {
   const agent = new (proxyAgents().HttpsProxyAgent)(proxy.origin, { ...agentOptions, headers: proxy.headers })
-  Object.assign(agent.connectOpts, { timeout: tunnelTimeoutMs, noDelay: true, rejectUnauthorized: true })
+  Object.assign(agent.connectOpts, { timeout: tunnelTimeoutMs, noDelay: true, ...trustOptions(), rejectUnauthorized: true })
   let status = 0
   agent.on('proxyConnect', ({ statusCode }: { statusCode: number }) => (status = statusCode))
   const connect = agent.connect.bind(agent)

@@ -10,6 +10,7 @@ import type { Socket } from 'node:net'
 import { freeMemory } from '../../base/free-memory.ts'
 import { NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { trustOptions } from '../tls/trust-options.ts'
 
 export interface Exchange {
   readonly url: URL
@@ -101,7 +102,8 @@ export async function exchange(settings: Exchange): Promise<Reply> {
 
 function createRequest(url: URL, options: RequestOptions): ClientRequest {
   try {
-    return url.protocol === 'https:' ? httpsRequest(url, { ...options, rejectUnauthorized: true }) : httpRequest(url, options)
+    if (url.protocol !== 'https:') return httpRequest(url, options)
+    return httpsRequest(url, { ...options, ...trustOptions(options.ca), rejectUnauthorized: true })
   } catch (error) {
     throw networkErrorOf(error)
   }

@@ -5,6 +5,7 @@ import type { Readable } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
 import { type HttpRequest, type HttpResponse, NetworkError } from '../../base/ports.ts'
 import type { TlsSettings } from '../../base/tls-settings.ts'
+import { trustOptions } from '../tls/trust-options.ts'
 import { decodeLeniently } from '../user-files.ts'
 import { clearTimeout, setTimeout, wallNow } from './real-timers.ts'
 
@@ -44,7 +45,7 @@ async function send(
     agent,
     signal,
   }
-  const tlsOptions = tls === undefined ? {} : await tlsOptionsOf(tls)
+  const tlsOptions = tls === undefined ? trustOptions() : await tlsOptionsOf(tls)
   return new Promise((resolve, reject) => {
     const sent =
       url.protocol === 'https:'

@@ -7,6 +7,7 @@ import { chainOf, extendedKeyUsages, leadsTo } from './certificates.ts'
 import { negotiableOf } from './cipher-suites.ts'
 import { type KeyEntry, loadKeystore, loadTruststore, settingOf, sourceOf } from './stores.ts'
 import { trustAnchorsOf } from './trust-anchors.ts'
+import { trustOptions } from './trust-options.ts'
 
 /** The loaded form of TLS settings. It never changes; a reload creates a new one. */
 export interface Credentials {
@@ -50,9 +51,7 @@ export function createCredentials(
   const anchors = [...trustAnchorsOf(trusted ?? [], now), ...[...ownIssuers, ...extraAnchors].map(String)]
   const shared = {
     ...negotiableOf(settings),
-    ...(anchors.length === 0 ? {} : { ca: trusted === null ? [...rootCertificates, ...anchors] : anchors }),
-    // In Java, every certificate of a trust store is a trust anchor, even if it is not self-signed.
-    allowPartialTrustChain: trusted !== null || extraAnchors.length > 0,
+    ...trustOptions(anchors.length === 0 ? undefined : [...(trusted === null ? rootCertificates : []), ...anchors]),
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
   const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true }

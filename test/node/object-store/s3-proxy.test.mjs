@@ -15,7 +15,8 @@ import { temporaryDirectory } from '../../rig/processes.mjs'
 import { bytes, hang, readInChild, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
 
 const directory = temporaryDirectory('s3-proxy')
-const authority = new TestAuthority()
+// The only trusted certificate is an intermediate CA.
+const authority = new TestAuthority('CN=intermediate', new TestAuthority())
 const caLocation = join(directory, 'ca.pem')
 writeFileSync(caLocation, authority.certificate)
 const tls = identityOf('127.0.0.1')

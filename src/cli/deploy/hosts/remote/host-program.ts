@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/log-text.ts'
+import { trustOptions } from '../../../../node/tls/trust-options.ts'
 import {
   decode,
   encode,
@@ -95,7 +96,7 @@ function relay(message: RelayEvent): void {
   try {
     const key = certifiedHost === undefined ? undefined : read('node.pem')
     const tls = key && {
-      secureContext: createSecureContext({ key, cert: key, ca: read('ca.pem') }),
+      secureContext: createSecureContext({ key, cert: key, ...trustOptions(read('ca.pem')) }),
       ...serverNameOf(certifiedHost ?? host),
     }
     const tcp = connect({ host, port, noDelay: true }).on('error', fail)
