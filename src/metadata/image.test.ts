@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { foreignBytesOf } from '../base/own-bytes-fixture.test.ts'
 import { Prng } from '../base/prng.ts'
 import { changedPartitions } from './changes.ts'
 import { ClusterImage } from './image.ts'
@@ -248,4 +249,11 @@ test('a snapshot keeps the delegation tokens and unknown keys that Kafka wrote',
   const token = record('delegationToken', { owner: 'User:a', requester: 'User:b', renewers: ['User:c'], tokenId: 'id', ...times })
   const key = record('config', { resourceType: 4, resourceName: '', name: 'plugin.setting', value: 'x' })
   assert.deepEqual([...imageOf(version, key, token).toRecords()], [version, key, token])
+})
+
+test('a SCRAM credential does not keep the buffer of its record alive', () => {
+  const [salt, storedKey, serverKey] = [Buffer.from('salt'), Buffer.from('stored'), Buffer.from('server')]
+  const image = imageOf(version, record('userScramCredential', { name: 'ada', mechanism: 1, salt, storedKey, serverKey, iterations: 4096 }))
+  assert.deepEqual(image.security.scramCredential('ada', 1)?.salt, salt)
+  assert.equal(foreignBytesOf(image), 0)
 })

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../base/own-bytes.ts'
 import type { Uuid } from '../base/units.ts'
 import { newRecord } from './new-record.ts'
 import type { MetadataRecord } from './record-types.ts'
@@ -35,7 +36,7 @@ export class SecurityImage {
   }
 
   setScram(record: UserScramCredentialRecord): void {
-    this.scram.set(`${record.mechanism}:${record.name}`, record)
+    this.scram.set(`${record.mechanism}:${record.name}`, withOwnBytes(record))
   }
 
   removeScram(record: RemoveUserScramCredentialRecord): void {
@@ -43,7 +44,7 @@ export class SecurityImage {
   }
 
   setEntry(record: AccessControlEntryRecord): void {
-    this.entriesById.set(record.id, record)
+    this.entriesById.set(record.id, withOwnBytes(record))
   }
 
   removeEntry(id: Uuid): void {
@@ -51,7 +52,7 @@ export class SecurityImage {
   }
 
   setToken(record: DelegationTokenRecord): void {
-    this.tokensById.set(record.tokenId, record)
+    this.tokensById.set(record.tokenId, withOwnBytes(record))
   }
 
   removeToken(id: string): void {

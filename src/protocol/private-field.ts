@@ -15,7 +15,6 @@ export class PrivateField<F extends Fields> extends TaggedField<F, keyof typeof 
   /** Like `write`, with the encoded field of `source`. Returns `others` if `source` has none. */
   copy(source: Tagged, others: Tagged): Tagged {
     const own = source.unknownTags?.find((it) => it.tag === this.tag)
-    // The bytes may be a view of a large or reused buffer.
-    return own === undefined ? others : withTag({ tag: own.tag, bytes: Buffer.from(own.bytes) }, others)
+    return own === undefined ? others : withTag(own, others)
   }
 }

@@ -1,6 +1,6 @@
 import type { Timestamp } from '../../base/units.ts'
 import { assert } from '../../base/assert.ts'
-import { type GroupLogRecord, type GroupRecord, groupRecordTypes } from '../../coordinators/groups/records/group-record.ts'
+import { type GroupLogRecord, type GroupRecord } from '../../coordinators/groups/records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
 import { buildBatch, type NewRecord } from '../../protocol/records/batch-builder.ts'
 import type { BatchHeader, Codec } from '../../protocol/records/batch-header.ts'
@@ -52,22 +52,11 @@ export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number,
   }
   const groupRecords: GroupLogRecord[] = []
   for (const { key, value } of records) {
-    const record = decodeGroupRecord(key, value !== null && keepsBytes(key) ? Buffer.from(value) : value)
+    const record = decodeGroupRecord(key, value)
     if (record.type === 'unknown') onUnknown(record.keyType)
     else groupRecords.push(header.isTransactional && record.type === 'offsetCommit' ? pending(header, record) : record)
   }
   return groupRecords
-}
-
-/** These types decode to views of the value. The value is copied first, or a group would keep the whole read buffer in memory. */
-const keyTypesWithBytes: ReadonlySet<number> = new Set([
-  groupRecordTypes.groupMetadata.key.apiKey,
-  groupRecordTypes.consumerGroupMemberMetadata.key.apiKey,
-])
-const keyTypeBytes = 2
-
-function keepsBytes(key: Buffer | null): boolean {
-  return key !== null && key.length >= keyTypeBytes && keyTypesWithBytes.has(key.readInt16BE(0))
 }
 
 function pending(

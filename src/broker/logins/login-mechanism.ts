@@ -1,4 +1,5 @@
 // The SASL mechanism with which the console acts for a stored login. Like Kafka's delegation tokens, it is SCRAM with the login as the user.
+import { withOwnBytes } from '../../base/own-bytes.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { loginRecordOf } from '../../metadata/console-logins.ts'
@@ -45,7 +46,7 @@ class LoginExchange implements ServerExchange<Promise<ServerStep | Undecided>> {
       credentialOf: () => this.verifier(),
       serverNonce: entropy.uuid() + entropy.uuid(),
       decoyKey: deps.clusterId,
-      onProven: (clientKey) => void (this.login &&= { ...this.login, clientKey }),
+      onProven: (clientKey) => void (this.login &&= { ...this.login, clientKey: withOwnBytes(clientKey) }),
     })
   }
 

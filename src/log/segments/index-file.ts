@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../base/own-bytes.ts'
 import type { Int64 } from '../../base/int64.ts'
 import { assert } from '../../base/assert.ts'
 import { type Disk, DiskError } from '../../base/ports.ts'
@@ -134,7 +135,7 @@ export class IndexFile {
   private reserveEntry(): Buffer {
     const needed = (this.pendingCount + 1) * this.entryBytes
     if (this.pending === null) this.pending = Buffer.alloc(pendingEntries * this.entryBytes)
-    if (needed > this.pending.length) this.pending = Buffer.concat([this.pending, Buffer.alloc(this.pending.length)])
+    if (needed > this.pending.length) this.pending = withOwnBytes(Buffer.concat([this.pending], 2 * this.pending.length))
     return this.pending
   }
 

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../base/own-bytes.ts'
 import { assert } from '../../base/assert.ts'
 import { bisect } from '../../base/lists.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
@@ -209,7 +210,7 @@ export class MetadataLog {
   append(bytes: Buffer, epoch: Epoch): void {
     for (const batch of batchesIn(bytes)) {
       assert(batch.header.baseOffset === this.end, `batch ${batch.header.baseOffset} continues the log at ${this.end}`)
-      this.batches.push(batch)
+      this.batches.push(withOwnBytes(batch))
       this.keepChecksum(batch)
       this.end = batch.header.lastOffset + 1
     }

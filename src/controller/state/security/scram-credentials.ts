@@ -58,7 +58,7 @@ export function importScramUsers(
     if (isRefused(outcome)) return { name, ...outcome }
     added.add(name)
     for (const { storedKey, serverKey, ...rest } of user.credentials)
-      addRecord({ name, ...rest, saltedPassword: storedKey }, { storedKey: Buffer.from(storedKey), serverKey: Buffer.from(serverKey) }, out)
+      addRecord({ name, ...rest, saltedPassword: storedKey }, { storedKey, serverKey }, out)
     return { name, ...done }
   })
   return { users: results }
@@ -100,12 +100,10 @@ function addRecord(change: Change, keys: Keys, out: RecordBatch): void {
   if (!('salt' in change)) return out.add('removeUserScramCredential', { name, mechanism })
   const known = scramMechanismOfType(mechanism)
   assert(known !== undefined, 'the SCRAM mechanism was not validated')
-  // The salt is copied, so that the image does not keep the request and its salted passwords in memory.
-  const salt = Buffer.from(change.salt)
   out.add('userScramCredential', {
     name,
     mechanism,
-    salt,
+    salt: change.salt,
     ...(keys ?? storedKeysOf(known, change.saltedPassword)),
     iterations: change.iterations,
   })

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import type { Entropy } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -118,15 +119,12 @@ function requireMemberId(state: GroupsState, result: ResultBuilder, group: Class
   refuseJoin(result, pendingResponse(command), ErrorCode.MEMBER_ID_REQUIRED, memberId)
 }
 
-/** The member's settings from the request. Copies the metadata, because the request's bytes are borrowed from the network buffer. */
+/** The member's settings from the request. */
 export function joinSettings({ request, context }: Join): JoinSettings {
   const { sessionTimeoutMs } = request
   const rebalanceTimeoutMs = context.version >= versionOfRebalanceTimeout ? request.rebalanceTimeoutMs : sessionTimeoutMs
-  return { protocols: request.protocols.map(copyProtocol), rebalanceTimeoutMs, sessionTimeoutMs }
-}
-
-function copyProtocol({ name, metadata }: MemberProtocol): MemberProtocol {
-  return { name, metadata: Buffer.from(metadata) }
+  const protocols = request.protocols.map(({ name, metadata }) => ({ name, metadata }))
+  return { protocols: withOwnBytes(protocols), rebalanceTimeoutMs, sessionTimeoutMs }
 }
 
 function addMember(state: GroupsState, result: ResultBuilder, group: ClassicGroup, command: Join, memberId: string): void {

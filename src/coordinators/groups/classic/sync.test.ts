@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { foreignBytesOf } from '../../../base/own-bytes-fixture.test.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ClassicClient, type ClientOptions, Coordinator, stableGroup } from './fixture.test.ts'
 
@@ -26,6 +27,13 @@ test('Followers wait for the leader, and each member gets its own assignment', (
   assert.equal(coordinator.synced(waiting).assignment.toString(), `${follower.memberId} in 1`)
   assert.equal(coordinator.group().state, 'Stable')
   assert.equal(coordinator.log.at(-1)?.value?.leader, leader.memberId)
+})
+
+test("a group keeps no request and no block of Node's buffer pool alive", () => {
+  const coordinator = new Coordinator()
+  joinedPair(coordinator).leader.syncAll()
+  assert.equal(coordinator.group().state, 'Stable')
+  assert.equal(foreignBytesOf(coordinator.group()), 0)
 })
 
 test('In a stable group, SyncGroup returns the existing assignment', () => {

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { GroupRequest } from '../commands.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
@@ -57,7 +58,7 @@ function assign(
   group: ClassicGroup,
   assignments: GroupRequest<'syncGroup'>['assignments'],
 ): void {
-  const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]))
+  const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, withOwnBytes(assignment)]))
   const metadata = assignedMetadata(group, byMember, state.deps.wallTime())
   const record = groupMetadataRecord(group.groupId, metadata)
   if (!fits(record, state.deps.settings.recordBatchBytesMax)) {

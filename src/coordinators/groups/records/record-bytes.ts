@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import { version as odradekVersion } from '../../../base/version.ts'
 import { codec } from '../../../protocol/codec.ts'
 import { MalformedError, Reader } from '../../../protocol/reader.ts'
@@ -78,5 +79,5 @@ function decodeValue(schema: Schema, value: Buffer): object {
     throw new MalformedError(`${schema.name} version ${version} is not supported by Odradek ${odradekVersion}`)
   const message = codec(schema, version).read(reader)
   reader.expectEnd(schema.name)
-  return message
+  return withOwnBytes(message)
 }

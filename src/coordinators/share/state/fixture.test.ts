@@ -53,7 +53,7 @@ export class Shard {
   batchBytesMax = 1_000_000
   private endOffset: Offset = 0
   private readonly deps: ShareStateDeps
-  private machine: ShareStateMachine
+  machine: ShareStateMachine
 
   constructor(updatesPerSnapshot = 500) {
     this.deps = {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { foreignBytesOf } from '../../../base/own-bytes-fixture.test.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { batch, key, Shard } from './fixture.test.ts'
@@ -27,6 +28,15 @@ test('log epochs survive snapshots and reloads, until a leader without them load
   }
   shard.read(leaderEpoch + 1)
   assert.equal(shard.submit({ api: 'readSummary', key }).logEpochs, undefined)
+})
+
+test('the tagged fields of a state keep no other memory alive, after an update and after a reload', () => {
+  const shard = loaded()
+  assert.equal(foreignBytesOf(shard.machine), 0)
+  shard.write({ startOffset: 1 })
+  assert.equal(foreignBytesOf(shard.machine), 0)
+  shard.reload()
+  assert.equal(foreignBytesOf(shard.machine), 0)
 })
 
 test('a late reset by an earlier leader is fenced', () => {

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import { bisect, sum } from '../../../base/lists.ts'
 import type { Decision, Ticket } from '../../../base/machine.ts'
 import type { QueueRateLimit } from '../../../config/queue-rate-limit.ts'
@@ -139,7 +140,12 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       // An update without an entry follows a pruned snapshot. A later snapshot or tombstone replaces it.
       const value = { stateEpoch: 0, createTimestamp: 0, writeTimestamp: 0, ...record.value }
       if (entry === undefined) this.countTopic(key.topicId, 1)
-      this.entries.set(id, { key, state: replaced(entry?.state, value), snapshotOffset: batchOffset, updatesSinceSnapshot: 0 })
+      this.entries.set(id, {
+        key,
+        state: withOwnBytes(replaced(entry?.state, value)),
+        snapshotOffset: batchOffset,
+        updatesSinceSnapshot: 0,
+      })
     }
     const stored = record.value && rateBudgetField.read(record.value)
     if (stored !== null) {
@@ -430,7 +436,7 @@ function updated(state: ShareSnapshot, update: ShareUpdate): ShareSnapshot {
   const startOffset = update.startOffset === NO_OFFSET ? state.startOffset : update.startOffset
   return {
     ...state,
-    ...logEpochsTag(logEpochsOf(update), withBudgetOf(update, outcomeCountsField.copy(update, state))),
+    ...withOwnBytes(logEpochsTag(logEpochsOf(update), withBudgetOf(update, outcomeCountsField.copy(update, state)))),
     leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),
     startOffset,
     deliveryCompleteCount: update.deliveryCompleteCount,

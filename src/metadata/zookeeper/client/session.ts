@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import { type Connection, NetworkError, type Timer } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import { connectProblems } from './advice.ts'
@@ -207,7 +208,7 @@ export class Session {
     if (response.readOnly) return this.giveUp(link, connectProblems.readOnly)
     this.servers.onConnected()
     this.sessionId = response.sessionId
-    this.password = Buffer.from(response.password)
+    this.password = withOwnBytes(response.password)
     this.timeoutMs = response.timeoutMs
     this.acknowledgedAt = Math.max(this.acknowledgedAt, sentAt)
     link.open(response.timeoutMs)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { foreignBytesOf } from '../../../base/own-bytes-fixture.test.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { batchesIn, valuesOf } from '../../quorum/metadata-batch.ts'
 import { MetadataFeed, snapshotToServe } from './metadata-feed.ts'
@@ -22,6 +23,11 @@ test('a fetch at the end of the snapshot or of a batch returns the following bat
   assert.deepEqual(texts(created.read(12, 4, 1e6)), ['c'])
   assert.deepEqual(texts(created.read(13, 4, 1e6)), [])
   assert.deepEqual(texts(created.read(10, 3, 1)), ['a', 'b'], 'at least one batch')
+})
+
+test("a batch keeps no block of Node's buffer pool alive", async () => {
+  const batches = [...(await feed()).sinceSnapshot()]
+  assert.deepEqual([batches.length, foreignBytesOf(batches)], [2, 0])
 })
 
 test('a fetch at another offset, or with a diverging epoch, needs the snapshot', async () => {

@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../base/own-bytes.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
@@ -70,7 +71,7 @@ export class MetadataFeed {
     return splitIntoBatches(values).map((list) => {
       const baseOffset = this.endOffset
       const bytes = dataBatch({ baseOffset, epoch, timestamp: appendTime }, list)
-      const batch = { baseOffset, lastOffset: baseOffset + list.length - 1, epoch, appendTime, values: list, bytes }
+      const batch = withOwnBytes({ baseOffset, lastOffset: baseOffset + list.length - 1, epoch, appendTime, values: list, bytes })
       this.batches.push(batch)
       this.bytesSince += bytes.length
       return batch

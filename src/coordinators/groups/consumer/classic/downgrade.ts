@@ -1,3 +1,4 @@
+import { withOwnBytes } from '../../../../base/own-bytes.ts'
 import type { MemberAssignment } from '../../assignors/assignment.ts'
 import { consumerProtocolType, type GroupMetadata, groupMetadataRecord } from '../../classic/group-metadata.ts'
 import { ProtocolVotes } from '../../classic/protocol-votes.ts'
@@ -105,7 +106,7 @@ function classicMetadata({ deps }: GroupsState, group: ConsumerGroup, remaining:
         rebalanceTimeout: member.rebalanceTimeoutMs,
         sessionTimeout: sessionTimeoutMs,
         subscription,
-        assignment: assignmentBytes(deps.topics, target, subscription),
+        assignment: withOwnBytes(assignmentBytes(deps.topics, target, subscription)),
       }
     }),
   }

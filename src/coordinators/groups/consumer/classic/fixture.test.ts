@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Ticket } from '../../../../base/machine.ts'
+import { foreignBytesOf } from '../../../../base/own-bytes-fixture.test.ts'
 import { Prng } from '../../../../base/prng.ts'
 import type { Millis, Timestamp, Uuid } from '../../../../base/units.ts'
 import type { ApiCommand, GroupApi, GroupReply, GroupRequest, GroupResponse } from '../../commands.ts'
@@ -87,6 +88,8 @@ export class Coordinator {
   }
 
   private applyDecision({ records, replies }: ReturnType<GroupStateMachine['wake']>): void {
+    // A broker replays the written records themselves, so their bytes last.
+    assert.equal(foreignBytesOf(records), 0)
     for (const record of records) this.replay(readBack(record as GroupRecord))
     for (const { to, reply } of replies) {
       assert.ok(!this.replies.has(to), `ticket ${to} got two responses`)
