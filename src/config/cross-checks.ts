@@ -16,7 +16,6 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkTimes(values, report)
   checkReplication(values, report)
   checkLimits(values, report)
-  checkCordonedLogDirs(values, report)
   checkHttpListener(values, report, 'odradek.http.listener', 9644)
   checkHttpListener(values, report, 'odradek.schema.registry.listener', 8081, [values.text('odradek.http.listener') ?? ''])
   checkRegistrySecurity(values, report)
@@ -34,9 +33,6 @@ function checkTimes(values: ServerValues, report: ReportProblem): void {
   atLeast(values, ['log.roll.jitter.ms', 'log.roll.jitter.hours'], 0, report)
   const retention = values.first(['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'])
   if (retention !== undefined && asNumber(retention.value) === 0) report(retention.name, 'is 0; it must be -1 (unlimited) or at least 1')
-  if (values.number('log.cleaner.min.compaction.lag.ms') > values.number('log.cleaner.max.compaction.lag.ms')) {
-    report('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
-  }
 }
 
 function atLeast(values: ServerValues, names: readonly string[], min: number, report: ReportProblem): void {
@@ -54,7 +50,11 @@ function checkReplication(values: ServerValues, report: ReportProblem): void {
   }
 }
 
-function checkCordonedLogDirs(values: ServerValues, report: ReportProblem): void {
+/** Kafka checks these only on a broker. They have no effect on a node that is only a controller. */
+export function checkBrokerLogs(values: ServerValues, report: ReportProblem): void {
+  if (values.number('log.cleaner.min.compaction.lag.ms') > values.number('log.cleaner.max.compaction.lag.ms')) {
+    report('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
+  }
   const logDirs = values.list(values.list('log.dirs').length > 0 ? 'log.dirs' : 'log.dir')
   const problem = cordonedLogDirsProblem(values.layer.get(CORDONED_LOG_DIRS), logDirs)
   if (problem !== null) report(CORDONED_LOG_DIRS, problem)

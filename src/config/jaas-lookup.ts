@@ -68,14 +68,16 @@ export class JaasLookup {
     const file = (this.file ??= this.source())
     if ('problem' in file) return this.fail(key, `is not set, and ${file.problem}${this.misspelling(key)}`)
     const name = names.find((it) => (file.sections.get(it)?.length ?? 0) > 0)
-    const entries = name === undefined ? undefined : file.sections.get(name)
-    if (entries === undefined) {
+    const section = name === undefined ? undefined : file.sections.get(name)
+    if (section === undefined) {
       const remedy = `add one of the ${names.length === 1 ? 'two' : 'three'} (section names are case-sensitive)`
       return this.fail(
         key,
         `is not set, and ${file.path} has no entry in a section ${names.join(' or ')}; ${remedy}${this.misspelling(key)}`,
       )
     }
+    // Only GSSAPI would use a Kerberos entry, and that mechanism is refused by its name.
+    const entries = section.every(isKerberos) ? section : section.filter((it) => !isKerberos(it))
     for (const entry of entries) {
       const problem = loginModuleProblem(entry)
       if (problem !== null) return this.fail(key, `is not set, and ${file.path}:${entry.line} ${problem}`)
@@ -112,10 +114,14 @@ export function parseJaasSetting(text: string): Outcome<JaasEntry> {
   }
 }
 
+function isKerberos({ loginModule }: Pick<JaasEntry, 'loginModule'>): boolean {
+  return loginModule.endsWith('.Krb5LoginModule')
+}
+
 function loginModuleProblem({ loginModule }: JaasEntry): string | null {
   const supported: readonly string[] = Object.values(loginModules)
   if (supported.includes(loginModule)) return null
-  if (loginModule.endsWith('.Krb5LoginModule')) return 'uses Krb5LoginModule, but Kerberos is not supported; remove that entry'
+  if (isKerberos({ loginModule })) return 'uses Krb5LoginModule, but Kerberos is not supported; remove that entry'
   // In a mistyped entry, a password can stand in the place of the class.
   const shown = /^[\w.$]*LoginModule$/.test(loginModule) ? `the login module ${loginModule}` : 'an unknown login module'
   return `uses ${shown}, but Java classes cannot be loaded; use one of ${supported.join(', ')}`

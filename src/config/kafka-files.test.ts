@@ -55,8 +55,23 @@ describe('a file that starts Kafka starts with a warning', () => {
     ['controller.listener.names=,CONTROLLER', /empty entry/],
     ['advertised.listeners=PLAINTEXT://[::]:9092', /only on this machine/],
     ['group.min.session.timeout.ms=1800001', /no member can join/],
+    ['listener.name.ssl.ssl.client.auth=require', /is ignored: Invalid value/],
+    ['listener.name.other.sasl.server.max.receive.size=big', /is ignored: Invalid value/],
   ]
   for (const [line, warning] of cases) test(line, () => assert.match(start(line).warnings, warning))
+
+  test('a misspelled key that repeats the value of the real one', () => {
+    const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+    assert.match(start(`authorizer.class.name=${authorizer}`, `authorizer.class.nam=${authorizer}`).warnings, /did you mean/)
+  })
+
+  test("a mistake in the settings of a broker's logs, on a node that is only a controller", () => {
+    const controllerOnly = ['process.roles=controller', 'listeners=CONTROLLER://localhost:9093']
+    for (const lines of [['cordoned.log.dirs=/other'], ['log.cleaner.min.compaction.lag.ms=5', 'log.cleaner.max.compaction.lag.ms=2']]) {
+      assert.ok('problems' in parse(lines))
+      assert.match(start(...controllerOnly, ...lines).warnings, /^(cordoned.log.dirs|log.cleaner.min.compaction.lag.ms) /m)
+    }
+  })
 })
 
 test("Kafka's lenient value syntax is accepted", () => {

@@ -132,7 +132,7 @@ describe('server.properties', () => {
         'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNetty',
         'zookeeper.ssl.truststore.location': '/a/trust',
         'zookeeper.ssl.truststore.type': 'pem',
-        'zookeeper.ssl.enabled.protocols': 'TLSv1.3,TLSv1.2',
+        'zookeeper.ssl.enabled.protocols': 'TLSv1.3,TLSv1.2,TLSv1.1',
         'zookeeper.ssl.endpoint.identification.algorithm': '',
       }),
     ).zookeeper?.tls

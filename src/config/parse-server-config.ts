@@ -7,7 +7,7 @@ import { formerDurabilityKey, migrateDurabilityChoice } from './durability-choic
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer } from './layers.ts'
 import { type Addresses, parseProtocolMap } from './listeners.ts'
 import { dialledControllerListener } from './node-security.ts'
-import { crossCheck } from './cross-checks.ts'
+import { checkBrokerLogs, crossCheck } from './cross-checks.ts'
 import { buildServerConfig } from './build-server-config.ts'
 import { type JaasFileSource, noJaasFile } from './jaas-lookup.ts'
 import type { ConfigLayer, ConfigProblem, PropertyEntry, ReportProblem, Role } from './primitives.ts'
@@ -50,7 +50,8 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   const nodeId = readNodeId(values, report)
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
-  checkTlsListeners(values, addresses, report)
+  checkBrokerLogs(values, roles.includes('broker') ? report : warn)
+  checkTlsListeners(values, addresses, report, warn)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
   warnOfRepeatedChroot(values, warn)
   const zookeeperLogin = readZooKeeperLogin(values, jaasFile, report, warn)
@@ -67,17 +68,26 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
 }
 
 /** Listeners share the settings without a prefix, so each setting is reported once. */
-function checkTlsListeners(values: ServerValues, { listeners, controllerListenerNames }: Addresses, report: ReportProblem): void {
-  const reported = new Set<string>()
-  const reportOnce: ReportProblem = (name, message, reason) => {
-    if (!reported.has(name)) report(name, message, reason)
-    reported.add(name)
-  }
+function checkTlsListeners(
+  values: ServerValues,
+  { listeners, controllerListenerNames }: Addresses,
+  report: ReportProblem,
+  warn: ReportProblem,
+): void {
+  const [reportOnce, warnOnce] = [oncePerKey(report), oncePerKey(warn)]
   const controller = dialledControllerListener(values.layer, controllerListenerNames)
   // A derived controller listener uses the settings of the inter-broker listener.
   const isDerived = (name: string): boolean => name === controller.name && values.list('controller.listener.names').length === 0
-  for (const listener of listeners) if (!isDerived(listener.name)) checkTls(values.layer, listener, true, reportOnce)
-  if (!listeners.some((it) => it.name === controller.name)) checkTls(values.layer, controller, false, reportOnce)
+  for (const listener of listeners) if (!isDerived(listener.name)) checkTls(values.layer, listener, true, reportOnce, warnOnce)
+  if (!listeners.some((it) => it.name === controller.name)) checkTls(values.layer, controller, false, reportOnce, warnOnce)
+}
+
+function oncePerKey(report: ReportProblem): ReportProblem {
+  const reported = new Set<string>()
+  return (name, message, reason) => {
+    if (!reported.has(name)) report(name, message, reason)
+    reported.add(name)
+  }
 }
 
 /**
@@ -174,7 +184,7 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
   if (key === undefined) {
     if (isPluginConfig(name) || listenerOverride(name) !== undefined) warnings.push({ line, name, ...withoutEffect })
     else {
-      const advice = adviceFor(name, value)
+      const advice = adviceFor(name, value, staticConfig)
       ;(advice.harmless ? warnings : problems).push({ line, name, message: advice.message })
     }
     return
@@ -184,7 +194,7 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
   if (problem !== null) {
     staticConfig.delete(name)
     // KafkaConfig validates neither listener-prefixed nor dynamic-only keys, but ignoring a security key could drop protection.
-    if (brokerConfigs.has(name) || isSecurityKey) problems.push({ line, name, message: problem })
+    if (brokerConfigs.has(name) || (isSecurityKey && isForUsedListener(staticConfig, name))) problems.push({ line, name, message: problem })
     else warnings.push({ line, name, message: `is ignored: ${problem}` })
     return
   }
@@ -210,6 +220,12 @@ function readNodeId(values: ServerValues, report: ReportProblem): number {
   else if (id === noBrokerId) checkIdGeneration(values.layer, report)
   else report('broker.id', `is ${id}; use a non-negative integer that is unique in the cluster, or -1 for a generated id`)
   return id
+}
+
+/** Whether the prefix of `name` names a listener that this node binds or connects to. Nodes with different listeners often share a file. */
+function isForUsedListener(layer: ConfigLayer, name: string): boolean {
+  const items = ['listeners', 'controller.listener.names'].flatMap((key) => (brokerText(layer, key) ?? '').split(','))
+  return items.some((it) => it.split(':')[0]?.trim().toLowerCase() === listenerOverride(name)?.listener.toLowerCase())
 }
 
 /** Whether `name` is an `ssl.*` key with the prefix of a listener that uses TLS. */

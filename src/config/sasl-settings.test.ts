@@ -103,6 +103,7 @@ test("the container image's variables name listeners and mechanisms", () => {
 })
 
 test('settings that cannot be enforced stop the node, with a remedy', () => {
+  const asInterBroker = { 'inter.broker.listener.name': 'CLIENT', 'sasl.mechanism.inter.broker.protocol': 'PLAIN' }
   const cases: readonly (readonly [Properties, RegExp, JaasFileSource?])[] = [
     [{ 'sasl.enabled.mechanisms': undefined }, /^sasl.enabled.mechanisms is not set, and its default GSSAPI .* needs one or more of PLAIN/],
     [{ 'sasl.enabled.mechanisms': '' }, /is empty/],
@@ -116,11 +117,22 @@ test('settings that cannot be enforced stop the node, with a remedy', () => {
     [{ [plainKey]: 'com.sun.security.auth.module.JndiLoginModule required;' }, /JndiLoginModule, but Java classes cannot be loaded/],
     [{ [plainKey]: 'hunter2 required;' }, /an unknown login module/],
     [{ 'listener.name.client.plain.sasl.server.callback.handler.class': 'a.Ldap' }, /^listener.name.client.plain.* names a.Ldap, but Java/],
-    [{ 'sasl.login.class': 'a.Login' }, /names a.Login/],
+    [{ 'listener.name.client.plain.sasl.login.class': 'a.Login' }, /names a.Login/],
+    [{ ...asInterBroker, 'sasl.client.callback.handler.class': 'a.Client' }, /names a.Client/],
     [{ 'principal.builder.class': 'a.Builder' }, /names a.Builder/],
     [{ 'delegation.token.secret.key': 'hunter2' }, /delegation tokens, which are not supported/],
   ]
   for (const [properties, expected, file] of cases) assert.match(problemsOf(properties, file), expected)
+})
+
+test('a setting that no login uses causes only a warning', () => {
+  const classes = ['sasl.server.callback.handler.class', 'sasl.client.callback.handler.class', 'sasl.login.callback.handler.class']
+  for (const name of [...classes, 'sasl.login.class']) {
+    const parsed = parse({ [name]: 'a.Class' })
+    assert.ok('config' in parsed && parsed.warnings.some((it) => it.name === name && it.message.includes('no effect')), name)
+  }
+  const withKerberos = fileOf(`KafkaServer { a.Krb5LoginModule required; ${plain('user_carol="3"')} };`)
+  assert.deepEqual(usersOf(configOf({ [plainKey]: undefined }, withKerberos)), ['carol:3'])
 })
 
 test('a node without security ignores SASL settings', () => {

@@ -3,7 +3,7 @@ import type { Millis } from '../base/units.ts'
 import { listenerOverride } from './broker-configs.ts'
 import type { JaasEntry } from './jaas.ts'
 import { type JaasFileSource, JaasLookup, loginModules, parseJaasSetting } from './jaas-lookup.ts'
-import { listenerPrefix, type ListenerValues } from './listener-values.ts'
+import { listenerPrefix } from './listener-values.ts'
 import { nodeListenerValues } from './node-listener-values.ts'
 import { type Addresses, parseProtocolMap } from './listeners.ts'
 import { type OAuthLoginSettings, oauthLoginSettings, type OAuthSources } from './oauth-settings.ts'
@@ -167,10 +167,12 @@ export function saslUpdateProblem(name: string, value: string): string | null {
   return 'problem' in parsed ? `${name} ${parsed.problem}` : null
 }
 
+const clientHandlerKey = 'sasl.client.callback.handler.class'
+
 /** Settings that name Java code, with the classes whose behaviour is built in. */
 const builtInClasses: ReadonlyMap<string, RegExp> = new Map([
   ['sasl.server.callback.handler.class', /^org\.apache\.kafka\.common\.security\.\w+\.internals\.(?:Plain|Scram)ServerCallbackHandler$/],
-  ['sasl.client.callback.handler.class', /^org\.apache\.kafka\.common\.security\.authenticator\.SaslClientCallbackHandler$/],
+  [clientHandlerKey, /^org\.apache\.kafka\.common\.security\.authenticator\.SaslClientCallbackHandler$/],
   [
     'sasl.login.callback.handler.class',
     /^org\.apache\.kafka\.common\.security\.authenticator\.AbstractLogin\$DefaultLoginCallbackHandler$/,
@@ -238,7 +240,7 @@ class SaslReader {
   private serverMechanism(listener: string, name: SaslMechanism): SaslServerMechanism | undefined {
     const values = nodeListenerValues(this.layer, listener, name)
     const sessionMsMax = Math.max(0, values.number('connections.max.reauth.ms'))
-    this.refuseClasses(values, name)
+    this.checkClasses(listener, name, 'server')
     if (name === 'OAUTHBEARER') return this.oauthMechanism(listener, sessionMsMax)
     const found = this.jaas.find(listener, name)
     if (found === null) return undefined
@@ -253,7 +255,7 @@ class SaslReader {
 
   /** As in Java, the first entry with a user name supplies the login, whichever of the two modules it names. */
   private clientSettings(listener: string, mechanism: SaslMechanism, onNoLogin: ReportProblem): SaslClientSettings | null {
-    this.refuseClasses(nodeListenerValues(this.layer, listener, mechanism), mechanism)
+    this.checkClasses(listener, mechanism, 'client')
     if (mechanism === 'OAUTHBEARER') {
       const sources = this.oauthSources(listener)
       return sources === null ? null : { mechanism, ...oauthLoginSettings(sources) }
@@ -290,13 +292,22 @@ class SaslReader {
     return { values: nodeListenerValues(this.layer, listener, 'OAUTHBEARER'), entry, systemProperties, report }
   }
 
-  private refuseClasses(values: ListenerValues, mechanism: SaslMechanism): void {
+  /** Refuses the classes that Kafka would run for this side of a login, and warns of the others. */
+  private checkClasses(listener: string, mechanism: SaslMechanism, side: 'client' | 'server'): void {
+    const values = nodeListenerValues(this.layer, listener, mechanism)
     for (const [key, builtIn] of builtInClasses) {
       if (mechanism === 'OAUTHBEARER' && oauthHandlerKeys.has(key)) continue
       const name = values.text(key)
       if (name === null || builtIn.test(name)) continue
+      const source = values.sourceOf(key)
+      // Kafka reads the keys other than the client's only with the prefix of a mechanism (SaslChannelBuilder, LoginManager).
+      const isRun = key === clientHandlerKey ? side === 'client' : source === listenerPrefix(listener, mechanism) + key
+      if (!isRun) {
+        this.context.warn(source, `has no effect on ${mechanism} logins to listener ${listener}, as in Kafka`)
+        continue
+      }
       const remedy = 'remove it, and define users in the JAAS entry (PLAIN) or with "odradek user create" (SCRAM)'
-      this.context.report(values.sourceOf(key), `names ${name}, but Java classes cannot be loaded; ${remedy}`, 'java-plugin')
+      this.context.report(source, `names ${name}, but Java classes cannot be loaded; ${remedy}`, 'java-plugin')
     }
   }
 }

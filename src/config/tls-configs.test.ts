@@ -54,7 +54,6 @@ test('an unusable setting is refused by its name', () => {
     'ssl.engine.factory.class': 'com.example.Factory',
     'ssl.provider': 'BCJSSE',
     'ssl.trustmanager.algorithm': 'Spiffe',
-    'ssl.endpoint.identification.algorithm': 'none',
     'ssl.principal.mapping.rules': 'RULE:(/a/',
     'listener.name.ssl.ssl.client.auth': 'require',
   }
@@ -62,4 +61,30 @@ test('an unusable setting is refused by its name', () => {
     const parsed = parse({ [name]: value })
     assert.deepEqual('problems' in parsed ? parsed.problems.map((it) => it.name) : [], [name])
   }
+})
+
+test('an unknown algorithm for host names causes one warning, and never turns the check off', () => {
+  const name = 'ssl.endpoint.identification.algorithm'
+  const parsed = parse({ [name]: 'none', 'listener.security.protocol.map': 'SSL:SSL,CONTROLLER:SSL' })
+  assert('config' in parsed)
+  assert.deepEqual(
+    parsed.warnings.map((it) => it.name),
+    [name],
+  )
+  assert.equal(tlsSettingsOf(parsed.config.staticConfig, { name: 'SSL', protocol: 'SSL' })?.checksHostName, true)
+})
+
+test('invalid mapping rules cause only a warning if no listener takes its principals from certificates', () => {
+  const parsed = parse({
+    'process.roles': 'broker',
+    'node.id': '2',
+    listeners: 'SSL://127.0.0.1:9092',
+    'listener.security.protocol.map': 'SSL:PLAINTEXT,CONTROLLER:SSL',
+    'ssl.principal.mapping.rules': 'RULE:(/a/',
+  })
+  assert('config' in parsed)
+  assert.deepEqual(
+    parsed.warnings.map((it) => it.name),
+    ['ssl.principal.mapping.rules'],
+  )
 })

@@ -83,7 +83,7 @@ function storeFile(values: ListenerValues, kind: 'keystore' | 'truststore', repo
 }
 
 /** Java accepts the names of older protocols too, but its security policy disables them. */
-const obsoleteProtocols: ReadonlySet<string> = new Set(['TLSv1.1', 'TLSv1', 'SSLv3', 'SSLv2Hello'])
+export const obsoleteProtocols: ReadonlySet<string> = new Set(['TLSv1.1', 'TLSv1', 'SSLv3', 'SSLv2Hello'])
 
 function protocolsOf(values: ListenerValues, report: ReportProblem): readonly TlsProtocol[] {
   const name = values.sourceOf('ssl.enabled.protocols')
@@ -113,8 +113,9 @@ const javaOnlyKeys: ReadonlyMap<string, RegExp> = new Map([
 ])
 
 /** Checks the TLS settings of a listener, without reading its files. `accepts` is false if this node only connects to it. */
-export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: boolean, report: ReportProblem): void {
-  const settings = checkClientTls(layer, listener, report)
+export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: boolean, report: ReportProblem, warn: ReportProblem): void {
+  // Kafka starts with any algorithm, because only outgoing connections use it.
+  const settings = checkClientTls(layer, listener, report, (name, message) => warn(name, `${message}. Until then, host names are verified`))
   if (settings === undefined) return
   const values = new ListenerValues(layer, listener.name)
   if (accepts && settings.keystore === null) {
@@ -122,11 +123,17 @@ export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: b
     report(values.sourceOf('ssl.keystore.location'), `is required, because listener ${listener.name} uses ${listener.protocol}; ${remedy}`)
   }
   const mapping = parsePrincipalMapping(values.text('ssl.principal.mapping.rules') ?? '')
-  if ('problem' in mapping) report(values.sourceOf('ssl.principal.mapping.rules'), mapping.problem)
+  const mapsPrincipals = accepts && listener.protocol === 'SSL'
+  if ('problem' in mapping) (mapsPrincipals ? report : warn)(values.sourceOf('ssl.principal.mapping.rules'), mapping.problem)
 }
 
 /** The checks that clients share with nodes. They are apart, so that an application's bundle has no regular-expression compiler. */
-export function checkClientTls(layer: ConfigLayer, listener: NamedListener, report: ReportProblem): TlsSettings | undefined {
+export function checkClientTls(
+  layer: ConfigLayer,
+  listener: NamedListener,
+  report: ReportProblem,
+  onUnknownAlgorithm = report,
+): TlsSettings | undefined {
   const settings = tlsSettingsOf(layer, listener, report)
   if (settings === undefined) return undefined
   const values = new ListenerValues(layer, listener.name)
@@ -138,7 +145,7 @@ export function checkClientTls(layer: ConfigLayer, listener: NamedListener, repo
   }
   const algorithm = givenSetting(values, 'ssl.endpoint.identification.algorithm')
   if (algorithm !== null && !/^(?:https|ldaps?)$/i.test(algorithm.value)) {
-    report(algorithm.name, `is ${algorithm.value}; use https, or an empty value to turn off host name verification`)
+    onUnknownAlgorithm(algorithm.name, `is ${algorithm.value}; use https, or an empty value to turn off host name verification`)
   }
   return settings
 }

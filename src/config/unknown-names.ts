@@ -1,7 +1,8 @@
 import { closestName } from '../base/spelling.ts'
 import { authorizerKeys } from './authorizer-configs.ts'
 import { brokerConfigs } from './broker-configs.ts'
-import { brokerKey } from './layers.ts'
+import { brokerKey, noLayer } from './layers.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { asIntended } from './stray-characters.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
 
@@ -70,13 +71,13 @@ const protectiveValues: ReadonlyMap<string, RegExp> = new Map([
   ['zookeeper.ssl.client.enable', /true/i],
 ])
 
-/** The message for an unknown key. It never includes the value, which may be a secret. */
-export function adviceFor(name: string, value: string): Advice {
+/** The message for an unknown key. It never includes the value, which may be a secret. `layer` has the other settings. */
+export function adviceFor(name: string, value: string, layer: ConfigLayer = noLayer): Advice {
   const known = knownPurpose(name)
   if (known !== undefined) return { harmless: true, message: known }
   const close = intendedKey(name)
   if (close === undefined) return { harmless: true, message: 'is not a known configuration and is ignored' }
-  if (protectiveValues.get(close)?.test(value) === true) {
+  if (protectiveValues.get(close)?.test(value) === true && layer.get(close) !== value) {
     return { harmless: false, message: `is not a known configuration, and ignoring it could drop protection; did you mean ${close}?` }
   }
   return { harmless: true, message: `is not a known configuration and is ignored; did you mean ${close}?` }

@@ -4,7 +4,7 @@ import type { ReportProblem } from './primitives.ts'
 import type { ZooKeeperConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
-import { storeTypes, tlsProtocols } from './tls-configs.ts'
+import { obsoleteProtocols, storeTypes, tlsProtocols } from './tls-configs.ts'
 import { findZooKeeperLogin, type ZooKeeperLogin } from './zookeeper-login.ts'
 
 const enable = 'zookeeper.ssl.client.enable'
@@ -98,10 +98,12 @@ function typeOf(values: ServerValues, kind: 'keystore' | 'truststore', location:
   return values.text(`zookeeper.ssl.${kind}.type`)?.toUpperCase() ?? typesByExtension.get(location.split('.').at(-1)?.toLowerCase() ?? '')
 }
 
-/** Falls back to `zookeeper.ssl.protocol`, as Kafka does. */
+/** Falls back to `zookeeper.ssl.protocol`, as Kafka does. Obsolete protocols beside current ones have no effect in Java either. */
 function protocolsOf(values: ServerValues): readonly string[] {
   const listed = values.list('zookeeper.ssl.enabled.protocols')
-  return listed.length > 0 ? listed : [values.text('zookeeper.ssl.protocol') ?? '']
+  if (listed.length === 0) return [values.text('zookeeper.ssl.protocol') ?? '']
+  const current = listed.filter((it) => !obsoleteProtocols.has(it))
+  return current.length > 0 ? current : listed
 }
 
 export function isZooKeeperKey(name: string): boolean {

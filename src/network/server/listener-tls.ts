@@ -88,7 +88,13 @@ export function followerOfTlsSettings(
 
 function settingsProblem(layer: ConfigLayer, listener: NamedListener, initial: TlsSettings): string | null {
   const problems: string[] = []
-  checkTls(layer, listener, initial.keystore !== null, (name, message) => problems.push(`${name}: ${message}`))
+  checkTls(
+    layer,
+    listener,
+    initial.keystore !== null,
+    (name, message) => problems.push(`${name}: ${message}`),
+    () => {},
+  )
   return problems[0] ?? null
 }
 
