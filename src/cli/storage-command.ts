@@ -1,3 +1,5 @@
+import type { Disk } from '../base/ports.ts'
+import type { ServerConfig } from '../config/server-config.ts'
 import { type DirectoryOwner, foreignOwnerOf, restoreOwner } from '../node/directory-owners.ts'
 import { failureOf } from '../node/failures.ts'
 import { featureDependencies, versionMapping } from '../node/feature-arguments.ts'
@@ -8,7 +10,7 @@ import { namedDirectories, replayNodeJournals } from '../node/replay-journals.ts
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
-import { describeStorage, formatStorage } from '../node/storage-format.ts'
+import { describeStorage, formatStorage, storedClusterId } from '../node/storage-format.ts'
 import { consentOf, decideConsent } from '../admin/loss/consent.ts'
 import { journalLossName } from '../log/journal/replay.ts'
 
@@ -37,8 +39,10 @@ export function format(flags: FormatFlags): void {
     const log = logLinesFromEnvironment()
     const config = loadServerConfig(flags.config, [], log)
     const owners = new Map(directoriesOf(config).map((it) => [it, foreignOwnerOf(it)]))
-    const done = formatStorage(systemPorts(log), config, {
+    const ports = systemPorts(log)
+    const done = formatStorage(ports, config, {
       ...flags,
+      clusterId: clusterIdToFormat(ports.disk, config, flags),
       features: flags.feature,
       // Scripts that format before every start pass this flag.
       kind: flags.ignoreFormatted ? 'automatic' : 'manual',
@@ -58,6 +62,17 @@ export function format(flags: FormatFlags): void {
         '--add-scram had no effect, because the metadata log directory was formatted before. Use "odradek user create".\n',
       )
   })
+}
+
+/**
+ * Scripts for older images format with a new random id at each start, because Kafka 3.3 skips a formatted directory without comparing ids.
+ * Only the image's `kafka-storage` tolerates that, and only if nothing is left to format, so that no node is split between two clusters.
+ */
+function clusterIdToFormat(disk: Disk, config: ServerConfig, { clusterId, ignoreFormatted }: FormatFlags): string {
+  const stored = ignoreFormatted && process.env['ODRADEK_TOOL'] === 'kafka-storage' ? storedClusterId(disk, config) : null
+  if (stored === null || stored === clusterId) return clusterId
+  process.stderr.write(`The directories belong to cluster ${stored}, so the cluster id ${clusterId} is ignored.\n`)
+  return stored
 }
 
 function keepOwner(owner: DirectoryOwner | null): void {

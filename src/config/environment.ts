@@ -59,6 +59,19 @@ export function brokerVariables(environment: Environment): readonly string[] {
   return propertiesOfEnvironment(environment).flatMap((it) => (brokerKey(it.name) === undefined ? [] : [it.variable]))
 }
 
+/** Keys that clients have too, or whose names other programs use. An env file that several services share may set them. */
+const commonKey = /^(?:log\.dir$|(?:odradek|ssl|sasl|security|compression|config|connections?|socket|request|fetch|metrics?)\.)/
+
+/** The variables that set a broker key without the prefix `KAFKA_`, as the files for Debezium's and other images do. */
+export function unprefixedBrokerVariables(environment: Environment): readonly string[] {
+  return Object.keys(environment).filter((variable) => {
+    if (!/^(?!KAFKA_)[A-Z_]+$/.test(variable) || !environment[variable]?.trim()) return false
+    const key = keyOfVariable(variable)
+    // The keys `advertised.host.name` and `advertised.port` have left Kafka, but not its images.
+    return key.startsWith('advertised.') || (brokerKey(key) !== undefined && !commonKey.test(key))
+  })
+}
+
 /** The listeners for a node that sets only KAFKA_ADVERTISED_LISTENERS: the same names and ports on all interfaces. */
 export function impliedListeners(entries: readonly VariableEntry[]): readonly VariableEntry[] {
   const advertised = entries.find((it) => it.name === 'advertised.listeners')
@@ -67,10 +80,6 @@ export function impliedListeners(entries: readonly VariableEntry[]): readonly Va
     host.startsWith('[') ? '://[::]:' : '://0.0.0.0:',
   )
   return [{ ...advertised, name: 'listeners', value }]
-}
-
-export function clusterIdOfEnvironment(environment: Environment): string | null {
-  return [environment['CLUSTER_ID'], environment['KAFKA_KRAFT_CLUSTER_ID']].map((it) => it?.trim() ?? '').find((it) => it !== '') ?? null
 }
 
 const log4jLevels: ReadonlyMap<string, LogLevel> = new Map([

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import type { Log } from '../base/ports.ts'
 import { parseServerConfig } from '../config/parse-server-config.ts'
 import { formatEmptyDirectories } from './format-at-start.ts'
 import { readIdentity } from './log-directories.ts'
@@ -30,14 +31,17 @@ function node(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'odradek-format-'))
   t.after(() => rmSync(root, { recursive: true, force: true }))
   const [a, b] = [join(root, 'disk1', 'a'), join(root, 'b')] as const
-  const start = (mode: keyof typeof modes, id: string, required: string | null = null): Promise<void> => {
+  const warnings: string[] = []
+  const log: Log = { write: (level, _event, message) => void warnings.push(...(level === 'warn' ? [message] : [])) }
+  const start = (mode: keyof typeof modes, id: string, givenId: string | null = null, isBinding = true): Promise<void> => {
     const properties = { ...modes[mode], 'node.id': '1', 'log.dirs': `${a},${b}` }
     const parsed = parseServerConfig(Object.entries(properties).map(([name, value]) => ({ name, value, line: 0 })))
     assert.ok('config' in parsed)
-    return formatEmptyDirectories(ports, parsed.config, { required, forNewNode: () => Promise.resolve(id) })
+    const given = givenId === null ? null : { id: givenId, setting: 'CLUSTER_ID', isBinding }
+    return formatEmptyDirectories({ ...ports, log }, parsed.config, { given, forNewNode: () => Promise.resolve(id) })
   }
   const clusterIds = () => [a, b].map((it) => readIdentity(ports.disk, it)?.clusterId)
-  return { a, b, start, clusterIds }
+  return { a, b, start, clusterIds, warnings }
 }
 
 test('empty directories are formatted once, and a new disk gets the cluster id of the others', async (t) => {
@@ -50,6 +54,16 @@ test('empty directories are formatted once, and a new disk gets the cluster id o
   await start('zookeeper', 'second')
   assert.deepEqual(clusterIds(), ['first', 'first'])
   assert.deepEqual(readIdentity(ports.disk, a), identity)
+})
+
+test('the stored cluster id wins over one that is not binding, also for a new disk, and a warning names both', async (t) => {
+  const { b, start, clusterIds, warnings } = node(t)
+  await start('kraft', 'stored', 'stored', false)
+  rmSync(b, { recursive: true })
+  await start('kraft', 'other', 'other', false)
+  assert.deepEqual(clusterIds(), ['stored', 'stored'])
+  assert.equal(warnings.length, 1)
+  assert.match(warnings.join(), /cluster stored, but CLUSTER_ID is other\..* Set CLUSTER_ID to stored /)
 })
 
 test('nothing is formatted if a directory holds logs without meta.properties', async (t) => {

@@ -1,4 +1,5 @@
-import type { Disk, Ports } from '../base/ports.ts'
+import type { Disk, Log, Ports } from '../base/ports.ts'
+import type { GivenClusterId } from '../config/images/cluster-id.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import { parsePartitionName } from '../log/directory-names.ts'
@@ -8,10 +9,8 @@ import { createDurably, directoriesOf, isOnDeadDisk, lockExistingDirectories, re
 import { formatStorage } from './storage-format.ts'
 
 export interface ClusterIdSource {
-  /** The id that the operator set, which formatted directories must have too. */
-  readonly required: string | null
-  /** The name under which the operator set it. Default: CLUSTER_ID. */
-  readonly setting?: string
+  /** The id that the operator set. */
+  readonly given: GivenClusterId | null
   /** Returns the id for a node that has no formatted directory. */
   forNewNode(): Promise<string>
 }
@@ -34,14 +33,14 @@ export async function formatEmptyDirectories(
     if (identity === null) unformatted.push(directory)
     else formatted.set(directory, identity)
   }
-  for (const [directory, { clusterId }] of formatted) checkRequired(source, clusterId, directory)
+  for (const [directory, { clusterId }] of formatted) compareIds(log, source, clusterId, directory)
   if (unformatted.length === 0) return
   for (const directory of unformatted) checkEmpty(disk, directory)
   checkMayExtend(config, formatted)
   if (!formatted.has(config.metadataLogDir)) checkVotersKnown(config)
   const [sibling] = formatted.values()
   const clusterId = sibling?.clusterId ?? (await source.forNewNode())
-  checkRequired(source, clusterId, 'The ZooKeeper ensemble')
+  if (sibling === undefined) compareIds(log, source, clusterId, 'The ZooKeeper ensemble')
   for (const directory of unformatted) createDurably(disk, directory)
   // Two nodes that were given the same directory must not overwrite each other's meta.properties.
   const unlock = lockExistingDirectories(disk, working)
@@ -56,9 +55,13 @@ export async function formatEmptyDirectories(
   }
 }
 
-function checkRequired({ required, setting = 'CLUSTER_ID' }: ClusterIdSource, found: string, owner: string): void {
-  if (required === null || required === found) return
-  throw new StartProblem(exitCodes.directory, `${owner} belongs to cluster ${found}, but ${setting} is ${required}. Correct ${setting}.`)
+function compareIds(log: Log, { given }: ClusterIdSource, found: string, owner: string): void {
+  if (given === null || given.id === found) return
+  const { id, setting, isBinding } = given
+  const difference = `${owner} belongs to cluster ${found}, but ${setting} is ${id}.`
+  if (isBinding) throw new StartProblem(exitCodes.directory, `${difference} Correct ${setting}.`)
+  const remedy = `Set ${setting} to ${found} on all nodes, or a node with an empty volume may start in another cluster.`
+  log.write('warn', 'property-warning', `${difference} The node keeps the stored id. ${remedy}`)
 }
 
 /** The metadata log directory records the node's mode and its votes, so an empty one beside formatted ones is not always a new disk. */

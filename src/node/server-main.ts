@@ -1,7 +1,7 @@
 import type { Log, Ports } from '../base/ports.ts'
 import type { NodeId } from '../base/units.ts'
-import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
-import { bitnamiClusterId } from '../config/images/bitnami.ts'
+import { defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
+import { clusterIdOfEnvironment } from '../config/images/cluster-id.ts'
 import { type perDirectory, serverBrokersKey } from '../config/server-brokers.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { childOfEnvironment, configOfChild, followSupervisor, reportStarted } from './brokers/child.ts'
@@ -104,16 +104,17 @@ async function formatIfImplied(ports: Ports, config: ServerConfig, fromEnv: bool
   const { zookeeper } = config
   if (zookeeper === null && !fromEnv) return
   const { formatEmptyDirectories } = await import('./format-at-start.ts')
-  const required = requiredClusterId(fromEnv)
+  const given = fromEnv ? clusterIdOfEnvironment(process.env) : null
   const forNewNode = (): Promise<string> =>
     zookeeper === null
-      ? Promise.resolve(required ?? bitnamiClusterId(process.env) ?? defaultClusterId)
-      : clusterIdOfEnsemble(ports, zookeeper, required ?? ports.entropy.uuid())
-  await keepingAlive(formatEmptyDirectories(ports, config, { required, forNewNode }))
+      ? Promise.resolve(given?.id ?? defaultClusterId)
+      : clusterIdOfEnsemble(ports, zookeeper, requiredClusterId(fromEnv) ?? ports.entropy.uuid())
+  await keepingAlive(formatEmptyDirectories(ports, config, { given, forNewNode }))
 }
 
 function requiredClusterId(fromEnv: boolean): string | null {
-  return fromEnv ? clusterIdOfEnvironment(process.env) : null
+  const given = clusterIdOfEnvironment(process.env)
+  return fromEnv && given?.isBinding === true ? given.id : null
 }
 
 /** The clock's timers do not keep the process alive, and between attempts to reach ZooKeeper no socket is open. */

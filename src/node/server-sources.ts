@@ -1,17 +1,18 @@
 import { join } from 'node:path'
 import type { Log } from '../base/ports.ts'
 import { bitnamiDefaults, isForBitnami } from '../config/images/bitnami.ts'
+import { clusterIdOfEnvironment } from '../config/images/cluster-id.ts'
 import { unsupportedImageFeatures } from '../config/images/unsupported.ts'
 import { brokerKey } from '../config/layers.ts'
 import {
   brokerVariables,
-  clusterIdOfEnvironment,
   type Environment,
   imageRootOf,
   impliedListeners,
   propertiesOfEnvironment,
   replacesSingleNode,
   singleNodeProperties,
+  unprefixedBrokerVariables,
   type VariableEntry,
 } from '../config/environment.ts'
 import { usageProblem } from './exit-codes.ts'
@@ -59,6 +60,7 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   const variables = [...defaults, ...own]
   const isConfigured = variables.some(({ name }) => brokerKey(name) !== undefined && replacesSingleNode(name))
   const isSingleNode = path === null && !isConfigured && overrides.length === 0
+  if (isSingleNode && root !== null) refuseOtherDialect(environment)
   // A forgotten argument must not start an empty node.
   if (isSingleNode && !given.fromEnv && clusterIdOfEnvironment(environment) === null) {
     throw usageProblem(
@@ -67,6 +69,17 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   }
   const sources = { path, variables, overrides: isSingleNode ? singleNodeProperties(variables) : overrides }
   return path === null && root === null ? withLocalDefaults(sources, isSingleNode, environment, exists) : sources
+}
+
+/** The default node would advertise localhost, and keep its records outside the file's volume. @throws StartProblem */
+function refuseOtherDialect(environment: Environment): void {
+  const variables = unprefixedBrokerVariables(environment)
+  if (variables.length === 0) return
+  throw usageProblem(
+    `This image does not read ${variables.join(', ')}, so the file seems to be written for another Kafka image. ` +
+      'Configure the node with KAFKA_* variables, including KAFKA_ADVERTISED_LISTENERS, and KAFKA_LOG_DIRS for a volume. ' +
+      'For a single node with default settings, remove the unread variables.',
+  )
 }
 
 /** @throws StartProblem */

@@ -41,6 +41,12 @@ export interface FormatOptions {
   readonly initialControllers?: InitialControllers | undefined
 }
 
+/** The cluster id of the node's directories, if all of them are formatted and agree. @throws StartProblem */
+export function storedClusterId(disk: StoragePorts['disk'], config: ServerConfig): string | null {
+  const [first = null, ...others] = new Set(directoriesOf(config).map((it) => readIdentity(disk, it)?.clusterId))
+  return others.length === 0 ? first : null
+}
+
 /** The result for one directory. */
 export interface FormattedDirectory {
   readonly directory: string

@@ -1,5 +1,5 @@
 // The defaults that Bitnami's image gives a node. It starts from Kafka's sample file, so its users omit settings that other images need.
-import { type Environment, imageRootOf, isBitnamiSetting, type VariableEntry } from '../environment.ts'
+import { type Environment, isBitnamiSetting, type VariableEntry } from '../environment.ts'
 
 const ownVariables: ReadonlySet<string> = new Set(['ALLOW_PLAINTEXT_LISTENER', 'KAFKA_ENABLE_KRAFT', 'KAFKA_KRAFT_CLUSTER_ID'])
 
@@ -7,12 +7,6 @@ type Settings = Map<string, string>
 
 export function isForBitnami(environment: Environment): boolean {
   return Object.keys(environment).some((it) => isBitnamiSetting(it) || ownVariables.has(it))
-}
-
-/** The id for empty directories. Formatted ones need not match it, as in Bitnami's image. */
-export function bitnamiClusterId(environment: Environment): string | null {
-  const applies = imageRootOf(environment) !== null && isForBitnami(environment)
-  return (applies && environment['KAFKA_CLUSTER_ID']?.trim()) || null
 }
 
 /** Returns the settings that Bitnami's image would add to `given`. */

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Environment, propertiesOfEnvironment } from '../environment.ts'
-import { bitnamiClusterId, bitnamiDefaults, isForBitnami } from './bitnami.ts'
+import { bitnamiDefaults, isForBitnami } from './bitnami.ts'
+import { clusterIdOfEnvironment } from './cluster-id.ts'
 import { unsupportedImageFeatures } from './unsupported.ts'
 
 const defaultsOf = (environment: Environment) =>
@@ -65,7 +66,17 @@ test("the client authentication of one SSL listener does not stand for another's
 test("KAFKA_CLUSTER_ID counts only in the image, with Bitnami's variables", () => {
   const given = { KAFKA_CLUSTER_ID: 'id', ODRADEK_IMAGE_ROOT: '/' }
   const environments = [{ ...given, ...combined }, given, { ...combined, KAFKA_CLUSTER_ID: 'id' }]
-  assert.deepEqual(environments.map(bitnamiClusterId), ['id', null, null])
+  assert.deepEqual(environments.map(clusterIdOfEnvironment), [{ id: 'id', setting: 'KAFKA_CLUSTER_ID', isBinding: false }, null, null])
+})
+
+test("a volume need not match Bitnami's cluster id in the image, but it must always match CLUSTER_ID", () => {
+  const given = { KAFKA_KRAFT_CLUSTER_ID: 'b', KAFKA_CLUSTER_ID: 'c' }
+  const inImage = { ...given, ODRADEK_IMAGE_ROOT: '/' }
+  assert.deepEqual([inImage, given, { ...inImage, CLUSTER_ID: 'a' }].map(clusterIdOfEnvironment), [
+    { id: 'b', setting: 'KAFKA_KRAFT_CLUSTER_ID', isBinding: false },
+    { id: 'b', setting: 'KAFKA_KRAFT_CLUSTER_ID', isBinding: true },
+    { id: 'a', setting: 'CLUSTER_ID', isBinding: true },
+  ])
 })
 
 test("Bitnami's prefix keeps the underscore of a listener named SASL_SSL", () => {

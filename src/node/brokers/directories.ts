@@ -36,7 +36,7 @@ export async function prepareDirectories(ports: Pick<Ports, 'clock' | 'disk' | '
     }
   }
   const { formatEmptyDirectories } = await import('../format-at-start.ts')
-  await formatEmptyDirectories(ports, working, { required: null, forNewNode: () => Promise.resolve(clusterId) })
+  await formatEmptyDirectories(ports, working, { given: null, forNewNode: () => Promise.resolve(clusterId) })
   for (const marker of directoriesOf(working).map(markerOf)) {
     if (!disk.exists(marker)) disk.replaceSmallSync(marker, `node.id=${config.nodeId}\n`)
   }

@@ -80,5 +80,6 @@ async function format(ports: Ports, config: ServerConfig, { properties, clusterI
     )
   }
   const { formatEmptyDirectories } = await import('../format-at-start.ts')
-  await formatEmptyDirectories(ports, config, { required: clusterId, setting: 'clusterId', forNewNode })
+  const given = clusterId === null ? null : { id: clusterId, setting: 'clusterId', isBinding: true }
+  await formatEmptyDirectories(ports, config, { given, forNewNode })
 }

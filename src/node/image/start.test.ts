@@ -58,6 +58,28 @@ describe('a start in the image', { skip: process.platform === 'win32' && 'the im
     assert.deepEqual([variablesOf(bitnami), variablesOf(inImage, 'server.properties')], [1, 1])
   })
 
+  test("a file in another image's dialect never gets the default node, but a shared env file does", () => {
+    const start = (environment: Environment) => () =>
+      sourcesOf({ file: undefined, fromEnv: true, overrides: [] }, { ODRADEK_IMAGE_ROOT: '/', ...environment }, () => false, silent)
+    for (const name of ['ZOOKEEPER_CONNECT', 'BROKER_ID', 'NODE_ID', 'ADVERTISED_HOST', 'ADVERTISED_HOST_NAME', 'NUM_PARTITIONS']) {
+      for (const ours of [{}, { CLUSTER_ID: 'c' }, { KAFKA_LOG_RETENTION_HOURS: '1' }])
+        assert.throws(start({ [name]: '1', ...ours }), { exitCode: 64, message: new RegExp(`does not read ${name},`) })
+      assert.doesNotThrow(start({ [name]: '' }))
+      assert.doesNotThrow(start({ [name]: '1', ODRADEK_IMAGE_ROOT: '', HOME: '/home/ada' }))
+      assert.doesNotThrow(start({ [name]: '1', KAFKA_PROCESS_ROLES: 'broker' }))
+    }
+    const shared = [
+      'ZOOKEEPER_PORT',
+      'ZOOKEEPER_SERVICE_HOST',
+      'KAFKA_BROKERS',
+      'LOG_DIR',
+      'PORT',
+      'SASL_JAAS_CONFIG',
+      'REQUEST_TIMEOUT_MS',
+    ]
+    assert.doesNotThrow(start(Object.fromEntries(shared.map((it) => [it, '1']))))
+  })
+
   test('a log that the user cannot write is refused, also in a writable directory', (t) => {
     const root = enterImage(t)
     mkdirSync(join(root, 'orders-0'), { mode: 0o555 })

@@ -1,8 +1,8 @@
 // Runs services as Compose does, without Docker. A container has its own root file system, processes, host name, address and user, so the
-// paths and ports of a compose file are used as they are. Its mounts exist only in its namespace, and end with it.
+// paths and ports of a compose file are used as they are. Its mounts exist only in its namespace, and end when it is removed.
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { debianRoot, runOrThrow, shortLivedJvm, without } from '../../rig/peers.mjs'
 import { removeDirectory, spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
@@ -47,6 +47,15 @@ done
 shift
 exec chroot "$root" "$@"`
 
+/** Starts a stopped container in a copy of its mount namespace. Arguments: its directory, its host name, and the command. */
+const reboot = `
+mount -t proc proc "$0/root/proc"
+hostname "$1"
+shift
+exec chroot "$0/root" "$@"`
+
+const unshare = ['unshare', '--mount', '--uts', '--pid', '--kill-child']
+
 /** Docker gives group 0 to a user id that it does not find in the image. @param {string} user */
 function switchUser(user) {
   const [uid, gid = '0'] = user.replace('root', '0').split(':')
@@ -57,6 +66,8 @@ class RunningContainer {
   output = ''
   /** @type {number | string | undefined} the exit status, or the signal that killed the container */
   status
+  /** @type {number | undefined} the descriptor that keeps the mounts of a stopped container, and so its files */
+  mountNamespace
 
   /**
    * @param {Image} image @param {Service} service
@@ -67,16 +78,40 @@ class RunningContainer {
     this.health = service.health === undefined ? image.health : ['/bin/sh', '-c', service.health]
     const variables = Object.entries({ HOSTNAME: hostname, ...image.variables, ...service.variables }).map((it) => it.join('='))
     this.asUser = [...switchUser(service.user ?? image.user), '/usr/bin/env', '-i', ...variables]
-    const directory = temporaryDirectory('container')
-    const unshare = ['unshare', '--mount', '--uts', '--pid', '--kill-child']
-    const settings = [directory, `${image.layer}:${debianRoot()}`, hostname, ...mounts.flat()]
-    const argv = [...host.enter, ...unshare, 'sh', '-ec', boot, ...settings, '--', ...this.asUser, ...(service.command ?? image.command)]
-    this.child = spawnBound(argv, { stdio: ['ignore', 'pipe', 'pipe'] })
+    this.directory = temporaryDirectory('container')
+    this.host = host
+    this.hostname = hostname
+    this.command = [...this.asUser, ...(service.command ?? image.command)]
+    const settings = [this.directory, `${image.layer}:${debianRoot()}`, hostname, ...mounts.flat()]
+    this.run([...unshare, 'sh', '-ec', boot, ...settings, '--'])
+  }
+
+  /** @param {string[]} enter the command line that leads into the container */
+  run(enter) {
+    this.status = undefined
+    this.child = spawnBound([...this.host.enter, ...enter, ...this.command], { stdio: ['ignore', 'pipe', 'pipe'] })
     for (const stream of [this.child.stdout, this.child.stderr]) stream?.on('data', (chunk) => (this.output += String(chunk)))
-    this.exited = once(this.child, 'close').then(([code, signal]) => {
-      removeDirectory(directory)
-      return (this.status = code ?? signal)
-    })
+    this.exited = once(this.child, 'close').then(([code, signal]) => (this.status = code ?? signal))
+  }
+
+  /** Like `docker stop`, but keeps the container's own files for `startAgain`. */
+  async stopAndKeep() {
+    this.mountNamespace ??= openSync(`/proc/${this.pid()}/ns/mnt`, 'r')
+    await this.stop()
+  }
+
+  /** Like `docker start`. */
+  startAgain() {
+    const enter = ['nsenter', `--mount=/proc/${process.pid}/fd/${this.mountNamespace}`]
+    this.run([...enter, ...unshare, 'sh', '-ec', reboot, this.directory, this.hostname])
+  }
+
+  /** Like `docker rm --force`. */
+  async remove() {
+    await this.stop('SIGKILL')
+    if (this.mountNamespace !== undefined) closeSync(this.mountNamespace)
+    this.mountNamespace = undefined
+    removeDirectory(this.directory)
   }
 
   /** The machine's id of the container's process 1. */
@@ -122,6 +157,8 @@ export class ComposeProject {
   containers = new Map()
   /** The address of each service and host name, as Docker's DNS has it. @type {Map<string, string>} */
   addresses = new Map()
+  /** Also the replaced ones. @type {RunningContainer[]} */
+  allContainers = []
   /** @type {Map<number, { address: string, port: number }>} */
   publishedPorts = new Map()
   /** The directory of each volume, by its service and path. @type {Map<string, string>} */
@@ -205,6 +242,7 @@ export class ComposeProject {
       this.publishedPorts.set(Number(published), { address: host.address, port })
     const container = new RunningContainer(image, service, { host, hostname, mounts: this.mounts(image, service) })
     this.containers.set(service.name, container)
+    this.allContainers.push(container)
     return container
   }
 
@@ -212,6 +250,14 @@ export class ComposeProject {
   async up(image, services) {
     await Promise.all(services.map(async ({ name }) => this.containers.get(name)?.stop()))
     await Promise.all(services.map((service) => this.start(image, service)).map((container) => container.healthy()))
+  }
+
+  /** Like `stop` and `start --wait`. The containers keep their own files and their host names. */
+  async restart() {
+    const containers = [...this.containers.values()]
+    await Promise.all(containers.map((it) => it.stopAndKeep()))
+    for (const container of containers) container.startAgain()
+    await Promise.all(containers.map((it) => it.healthy()))
   }
 
   /** Runs `steps`, and adds the end of each container's log to its error. @param {() => Promise<void>} steps */
@@ -223,7 +269,7 @@ export class ComposeProject {
   }
 
   async remove() {
-    await Promise.all([...this.containers.values()].map((it) => it.stop('SIGKILL')))
+    await Promise.all(this.allContainers.map((it) => it.remove()))
     if (this.zookeeper?.kill('SIGKILL')) await once(this.zookeeper, 'exit')
     this.lan.stop()
     removeDirectory(this.directory)

@@ -89,7 +89,7 @@ describe('the migration guide in containers', { skip: withoutContainers('java') 
     })
   })
 
-  test("a node on Bitnami's volume names the owner, and works as that user", async (t) => {
+  test("a node on Bitnami's volume names the owner, and works as that user with the volume's cluster id", async (t) => {
     const service = {
       name: 'h1',
       volumes: ['/bitnami/kafka'],
@@ -106,8 +106,9 @@ describe('the migration guide in containers', { skip: withoutContainers('java') 
       assert.equal(refused.status, 70)
       assert.match(refused.output, /\/bitnami\/kafka\/data.*user: ["']?1001\b/)
 
-      const asOwner = { ...service, user: '1001' }
+      const asOwner = { ...service, user: '1001', variables: { ...service.variables, KAFKA_KRAFT_CLUSTER_ID: 'added-later' } }
       await project.up(image, [asOwner])
+      assert.match(project.containers.get('h1')?.output ?? '', new RegExp(`WARN .* Set KAFKA_KRAFT_CLUSTER_ID to ${clusterId} `))
       await application.consume()
       await application.write('waiting in Odradek')
       await project.up(image, [asOwner])

@@ -95,23 +95,49 @@ export function odradekImage() {
   }
 }
 
-/** How other images run Kafka: their variables, their user, and the directory of their data with its owner. */
+/** How other images run Kafka: their variables, their user, the directory of their data with its owner, their own settings and VOLUME. */
 const layouts = {
-  'cp-kafka': { prefix: 'KAFKA_', clusterId: 'CLUSTER_ID', user: '1000:1000', data: '/var/lib/kafka/data', owner: '1000:0' },
-  bitnami: { prefix: 'KAFKA_CFG_', clusterId: 'KAFKA_KRAFT_CLUSTER_ID', user: '1001', data: '/bitnami/kafka/data', owner: '0:0' },
+  'cp-kafka': {
+    prefix: 'KAFKA_',
+    clusterId: 'CLUSTER_ID',
+    user: '1000:1000',
+    data: '/var/lib/kafka/data',
+    owner: '1000:0',
+    defaults: [],
+    volumes: ['/var/lib/kafka/data'],
+  },
+  bitnami: {
+    prefix: 'KAFKA_CFG_',
+    clusterId: 'KAFKA_KRAFT_CLUSTER_ID',
+    user: '1001',
+    data: '/bitnami/kafka/data',
+    owner: '0:0',
+    defaults: ['offsets.topic.replication.factor=1', 'transaction.state.log.replication.factor=1', 'transaction.state.log.min.isr=1'],
+    volumes: [],
+  },
 }
 
 /** Real Kafka, with a start script that follows the layout of another image. @param {keyof typeof layouts} name @returns {Image} */
 export function kafkaImage(name) {
-  const { prefix, clusterId, user, data, owner } = layouts[name]
+  const { prefix, clusterId, user, data, owner, defaults, volumes } = layouts[name]
   const layer = emptyLayer()
   const file = '/tmp/server.properties'
   const quoted = (argv) => argv.map((it) => `"${it}"`).join(' ')
-  const script = `echo log.dirs=${data} > ${file}
+  const format = programs.kafka.format(file, `\${${clusterId}:-Z2VuZXJhdGVkLWJ5LWltZw}`)
+  const script = `printf '%s\\n' log.dirs=${data} ${defaults.join(' ')} > ${file}
     for name in \${!${prefix}*}; do key=\${name#${prefix}}; key=\${key//_/.}; echo "\${key,,}=\${!name}"; done >> ${file}
-    ${quoted(programs.kafka.format(file, `$${clusterId}`))} --ignore-formatted
+    ${quoted(format)} --ignore-formatted
     exec ${quoted(programs.kafka.server(file))}`
   writeFileSync(join(layer, 'start'), script)
+  // For the commands of compose files.
+  const storageTool = format.slice(0, format.indexOf('format'))
+  for (const [path, line] of Object.entries({
+    'usr/bin/kafka-storage': `${quoted(storageTool)} "$@"`,
+    'etc/confluent/docker/run': 'bash -e /start',
+  })) {
+    mkdirSync(dirname(join(layer, path)), { recursive: true })
+    writeFileSync(join(layer, path), `#!/bin/sh\nexec ${line}\n`, { mode: 0o755 })
+  }
   // The jars are usually below /root.
   runInLayer(layer, `chmod 755 /root; install -d -m 775 ${data}; chown ${owner} ${data}`)
 
@@ -124,8 +150,8 @@ export function kafkaImage(name) {
     programs: Object.fromEntries(paths.map((it) => [it, it])),
     variables: { PATH: `${jdk}/bin:${PATH}` },
     user,
-    volumes: [],
+    volumes,
     command: ['bash', '-e', '/start'],
-    health: ['bash', '-c', 'exec 3<>/dev/tcp/127.0.0.1/9092'],
+    health: ['bash', '-c', 'exec 3<>/dev/tcp/$HOSTNAME/9092'],
   }
 }

@@ -467,6 +467,7 @@ const confluent = [
   {
     description: "a command that edits the image's scripts with Confluent's recipe for KRaft, and then runs them",
     seenIn: 'provectus/kafka-ui',
+    isRepresentative: true,
     bootstrap: 'kafka0:29092',
     discardsData: true,
     services: [
@@ -744,6 +745,12 @@ export const refusedSetups = [
         }),
       },
     ],
+  },
+  {
+    description: "ZooKeeper in a variable of Debezium's image, without a prefix",
+    seenIn: "Debezium's users",
+    refusal: { status: 64, message: /does not read ZOOKEEPER_CONNECT.*KAFKA_ADVERTISED_LISTENERS/ },
+    services: [{ name: 'kafka', ports: { 9092: 9092 }, variables: zookeeper }],
   },
   {
     description: "a directory of the host that belongs to root, on which Bitnami's image fails too",

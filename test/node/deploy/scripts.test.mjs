@@ -2,7 +2,7 @@
 // @seconds 20
 // Runs the image's start scripts as Testcontainers and compose files do, and its Kafka tools against the started node.
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
@@ -167,6 +167,30 @@ describe("the image's scripts", { concurrency: true, skip: process.platform !== 
     await container.waitFor('a retry', () => container.output.includes('other brokers may be starting'))
     assert.equal(await container.stop(), 0)
     assert.doesNotMatch(container.output, /created topic orders|Cannot apply/)
+  })
+
+  test('only kafka-storage tolerates another cluster id, and only if all directories are formatted for this node and one cluster', async () => {
+    const container = new Container()
+    const format = async (tool, id, directories, { nodeId = 1, flags = ['--ignore-formatted'] } = {}) => {
+      const file = container.path('server.properties')
+      const role = ['process.roles=broker', 'controller.quorum.voters=9@localhost:9093', 'controller.listener.names=CONTROLLER']
+      writeFileSync(file, [...role, `node.id=${nodeId}`, `log.dirs=${directories.map((it) => container.path(it)).join()}`].join('\n'))
+      const { status, stderr } = await container.exec([...tool.split(' '), 'format', '-t', id, '-c', file, ...flags])
+      return `${status} ${stderr}`
+    }
+    assert.match(await format('kafka-storage', 'one', ['a', 'b']), /^0 /)
+    assert.match(await format('kafka-storage', 'two', ['c']), /^0 /)
+    assert.match(await format('kafka-storage', 'new', ['a', 'b']), /^0 .*belong to cluster one, so the cluster id new is ignored/s)
+    for (const refused of [
+      await format('odradek storage', 'new', ['a', 'b']),
+      await format('kafka-storage', 'new', ['a', 'b'], { flags: [] }),
+      await format('kafka-storage', 'new', ['a', 'c']),
+      await format('kafka-storage', 'new', ['a', 'empty']),
+    ]) {
+      assert.match(refused, /^70 .*belongs to cluster one, not to new/s)
+    }
+    assert.match(await format('kafka-storage', 'new', ['a', 'b'], { nodeId: 2 }), /^70 .*belongs to node 1, not to node 2/s)
+    assert.equal(existsSync(container.path('empty')), false)
   })
 
   test('an unsupported flag or tool is refused with its replacement', async () => {
