@@ -790,7 +790,8 @@ export class LogDirectory {
       // Corruption in a future log is not reported, because the current log still has the data.
       onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onCorruptionDetected?.(topic, partition, error) : undefined),
       cleanedOffset: this.cleanerCheckpoint.offsetOf(name),
-      beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
+      beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lower('recoveryPoints', name, recoveryPoint)),
+      onTruncated: (logEndOffset) => this.guardNow(() => this.checkpoints.lower('highWatermarks', name, logEndOffset)),
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
       beforeRemoval: () => this.checkpointMarker.beforeRemoval(),
       committer: this.committer,

@@ -46,7 +46,7 @@ export interface PartitionLogOptions {
   /** Offsets below this are known to be durable. NONE_STORED if there is no checkpoint entry. */
   readonly recoveryPoint: Offset
   readonly logStartOffset: Offset
-  /** From replication-offset-checkpoint. It may lag, and a truncation does not lower it. */
+  /** From replication-offset-checkpoint. It may lag. */
   readonly highWatermark?: Offset | undefined
   /** The last shutdown was clean: skip recovery, and use the checkpoints and indexes as they are. */
   readonly cleanShutdown: boolean
@@ -92,6 +92,8 @@ export interface PartitionLogOptions {
    * `recoveryPoint`, or the next startup would report data loss. Throws DiskError.
    */
   readonly beforeLoweringRecoveryPoint?: (recoveryPoint: Offset) => void
+  /** Called after a truncation, before the next append. It must durably lower a stored high watermark above that end. Throws DiskError. */
+  readonly onTruncated?: (logEndOffset: Offset) => void
   /**
    * Called before a truncation below the cleaned offset. It must durably lower the cleaner checkpoint to `cleanedOffset`. Throws DiskError.
    */

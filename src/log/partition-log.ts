@@ -389,6 +389,7 @@ export class PartitionLog {
       local.failOnError(() => {
         local.options.beforeRemoval?.()
         local.ports.disk.descriptors.waitingIfShort(work)
+        local.options.onTruncated?.(this.logEndOffset)
       }),
     )
   }

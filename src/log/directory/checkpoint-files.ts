@@ -45,6 +45,7 @@ interface PendingWrite {
  * 2. A log's entries are kept while the log exists, even if it failed to open. The next startup needs the recovery point to distinguish
  *    corruption or data loss from a torn write.
  * 3. A log start offset rises in the copy first.
+ * 4. A stored high watermark is lowered before other batches replace truncated ones, because recovery takes it for the end of a batch.
  */
 export class DirectoryCheckpoints {
   private readonly ports: LogPorts
@@ -122,7 +123,9 @@ export class DirectoryCheckpoints {
       if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })
       if (checkpoint === 'logStarts') logs.forEach((log, i) => this.durableLogStarts.set(log, content.offsets[i] ?? 0))
     }
-    if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
+    if (this.lowerings === lowerings) return
+    this.writeNow('recoveryPoints')
+    if (due.some((it) => it.checkpoint === 'highWatermarks')) this.writeNow('highWatermarks')
   }
 
   /** Ends `write` before its next file. */
@@ -177,13 +180,13 @@ export class DirectoryCheckpoints {
     }
   }
 
-  /** Call this before a truncation, which the next startup would otherwise report as data loss. Throws DiskError. */
-  lowerRecoveryPoint(name: string, recoveryPoint: Offset): void {
-    const known = this.stored.recoveryPoints.get(name)
-    if (known === undefined || known.offset <= recoveryPoint) return
-    this.stored.recoveryPoints.set(name, { ...known, offset: recoveryPoint })
+  /** Call this for a truncation, which the next startup would otherwise take for data loss or corruption. Throws DiskError. */
+  lower(checkpoint: Exclude<Checkpoint, 'logStarts'>, name: string, offset: Offset): void {
+    const known = this.stored[checkpoint].get(name)
+    if (known === undefined || known.offset <= offset) return
+    this.stored[checkpoint].set(name, { ...known, offset })
     this.lowerings += 1
-    this.writeNow('recoveryPoints')
+    this.writeNow(checkpoint)
   }
 
   /** Drops the entries of a deleted partition, so that a new partition of the same name does not inherit them. Throws DiskError. */
