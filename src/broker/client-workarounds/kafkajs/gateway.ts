@@ -138,6 +138,7 @@ export class KafkajsGateway implements ClientWorkaround {
       if (isKafkajsGatewayClientId(context.clientId)) {
         // Two gateways whose memory is full of requests for each other must not wait for each other.
         if (hasClusterAction(context)) context.connection.exemptFromBudget()
+        this.clients.onPlainProduce(request.topicData)
         return next(request, context)
       }
       const connection = this.connections.observeProduce(request, context)
@@ -146,13 +147,7 @@ export class KafkajsGateway implements ClientWorkaround {
       // kafkajs drops a call's records from the request if a Metadata response has just replaced the gateway.
       if (firstBatch === undefined)
         return request.acks !== 0 && connection.role !== 'other' ? refuseProduce(request) : next(request, context)
-      if (!connection.hasWritten) {
-        connection.hasWritten = true
-        this.clients.onFirstProduce(
-          connection,
-          request.topicData.map((it) => it.name),
-        )
-      }
+      this.clients.onProduce(connection, request.topicData)
       if (!this.forwarder.hasRemoteBatch(request, context)) return next(request, context)
       // An idempotent producer's new connection can look like a plain one's. Storing a part of its request could duplicate records.
       return hasProducerId(firstBatch) ? refuseProduce(request) : this.forwarder.produce(request, context, next)

@@ -31,8 +31,6 @@ export interface KafkajsConnection extends KafkajsClient {
   role: Role
   /** It began with ApiVersions, which a kafkajs client sends only to a bootstrap address. */
   readonly isBootstrap: boolean
-  /** It has carried records. */
-  hasWritten: boolean
   /** The latest Metadata request on it had `allowAutoTopicCreation: false`. */
   forbidsTopicCreation: boolean
   /** The latest successful Metadata response on it. */
@@ -106,7 +104,6 @@ export class KafkajsConnections {
       host: socket.canonicalHost,
       role: 'unknown',
       isBootstrap,
-      hasWritten: false,
       forbidsTopicCreation: false,
       view: 'none',
       fetchedTopic: null,

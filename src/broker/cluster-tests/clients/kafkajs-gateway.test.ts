@@ -223,6 +223,31 @@ test("an idempotent producer's request for several leaders stores nothing, and i
   assert.deepEqual(await leadersAt(peerOf(1)), realLeaders)
 })
 
+for (const gateway of [1, 3])
+  test(`a producer whose gateway was ${gateway} is taken for an idempotent one only while that one may be retrying`, async () => {
+    const { world, peerOf, send, leadersAt } = await setUp()
+    const producer = peerOf(1)
+    for (const baseSequence of [0, 1]) {
+      await world.clock.advance(40_000)
+      await send(producer, [0], { producerId: 7, baseSequence })
+    }
+    await send(peerOf(gateway, 'node', 'plain'), [0, 1])
+    producer.close()
+    await world.clock.advance(40_000)
+    assert.deepEqual(await leadersAt(peerOf(1)), realLeaders)
+    await world.clock.advance(21_000)
+    assert.deepEqual(await leadersAt(peerOf(1)), gatewayAt(1))
+  })
+
+test('an idempotent producer gets the real leaders after any idle time, if no plain one writes to its topic', async () => {
+  const { world, peerOf, send, leadersAt } = await setUp()
+  const producer = peerOf(1)
+  await send(producer, [0], { producerId: 7, baseSequence: 0 })
+  producer.close()
+  await world.clock.advance(61_000)
+  assert.deepEqual(await leadersAt(peerOf(1)), realLeaders)
+})
+
 test('another library that asks like kafkajs gets the real leaders after its first other request, on new connections too', async () => {
   const { peerOf, send, leadersAt } = await setUp()
   const [metadataOnly, writer] = [peerOf(1), peerOf(1)]
