@@ -1,9 +1,10 @@
-// When the records of a remote segment arrived. They did so before its upload, whose time is in the listing. The manifest has the exact
-// time if the upload was late, and is read only when that decides whether the segment has expired.
+// When the records of a remote segment arrived. They did so before its upload, whose time is in the listing. But the upload may have been
+// late, and the store's clock may be behind. So the manifest decides, which is read once the segment's timestamps have expired.
 //
 // As in a local log, a step of the clocks moves every arrival, but not past the time by which this process knew the segment.
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
+import { clockToleranceMs } from '../../config/data-settings.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
 import type { ClockSteps } from './clock-steps.ts'
 import { isDamage, type ListedSegment } from './partition-listing.ts'
@@ -16,8 +17,10 @@ export class RemoteArrivals {
   private readonly steps: ClockSteps
   /** By segment id, in steady time. Empty unless the clocks have stepped. */
   private knownSince = new Map<Uuid, Millis>()
-  /** By segment id. Infinity if the manifest has no time. */
-  private stored = new Map<Uuid, Timestamp>()
+  /** By segment id: the confirmed arrival, or else the upload by the later of the two clocks. */
+  private readonly stored = new Map<Uuid, Timestamp>()
+  /** Retention stops at this segment, whose manifest the next check reads. */
+  private firstPostponed: Uuid | null = null
 
   constructor(store: ObjectStore, steps: ClockSteps) {
     this.store = store
@@ -31,38 +34,51 @@ export class RemoteArrivals {
     this.knownSince = new Map(noted.map(({ id }) => [id, this.knownSince.get(id) ?? steadyTime]))
   }
 
-  /** The time from which retention.ms is measured. It may be too late until `load` has reached the segment. */
-  retentionTimestamp({ id, maxTimestamp, modifiedAt }: ListedSegment, now: Timestamp): Timestamp {
-    const { steadyTime } = this.steps
-    const arrivedAt = Math.min(modifiedAt, this.stored.get(id) ?? Infinity)
-    const knownAt = now - (steadyTime - (this.knownSince.get(id) ?? Infinity))
-    return Math.max(Number(maxTimestamp), Math.min(arrivedAt + this.steps.aheadMs(now), knownAt))
+  /** The time from which retention.ms is measured. It is an estimate until `load` has reached the segment. */
+  retentionTimestamp(segment: ListedSegment, now: Timestamp): Timestamp {
+    const { id, maxTimestamp } = segment
+    if (id === this.firstPostponed) return Infinity
+    const knownAt = now - (this.steps.steadyTime - (this.knownSince.get(id) ?? Infinity))
+    return Math.max(Number(maxTimestamp), Math.min(this.arrivalOf(segment, now) + this.steps.aheadMs(now), knownAt))
   }
 
-  /** Reads manifests, oldest segment first, until a segment has a record from `keptFrom` or later. */
-  async load(segments: readonly ListedSegment[], keptFrom: Timestamp): Promise<void> {
-    const known = this.stored
-    const stored = new Map<Uuid, Timestamp>()
+  /** Reads manifests, oldest segment first, until a segment has not expired. */
+  async load(segments: readonly ListedSegment[], now: Timestamp, retentionMs: Millis): Promise<void> {
+    const ids = new Set(segments.map((it) => it.id))
+    for (const id of this.stored.keys()) if (!ids.has(id)) this.stored.delete(id)
+    this.firstPostponed = null
+    const keptFrom = now - retentionMs
     let reads = 0
     for (const segment of segments) {
-      if (segment.maxTimestamp >= keptFrom || reads === readsPerCheckMax) break
-      if (segment.modifiedAt < keptFrom) continue
-      if (!known.has(segment.id)) reads += 1
-      const arrivedAt = known.get(segment.id) ?? (await this.read(segment))
-      if (arrivedAt !== null) stored.set(segment.id, arrivedAt)
-      if (arrivedAt === null || arrivedAt >= keptFrom) break
+      if (segment.maxTimestamp >= keptFrom) return
+      if (!this.stored.has(segment.id)) {
+        if (reads === readsPerCheckMax) {
+          this.firstPostponed = segment.id
+          return
+        }
+        reads += 1
+        const arrivedAt = await this.read(segment)
+        if (arrivedAt === null) return
+        this.stored.set(segment.id, arrivedAt)
+      }
+      if (this.retentionTimestamp(segment, now) >= keptFrom) return
     }
-    this.stored = stored
   }
 
-  /** Null if the store has failed. That must not stop retention by size. */
+  /** A manifest from the future was dated by a clock that was ahead, and must not keep its segment for that long. */
+  private arrivalOf({ id, modifiedAt }: ListedSegment, now: Timestamp): Timestamp {
+    const stored = this.stored.get(id) ?? Infinity
+    return stored <= now + clockToleranceMs ? stored : modifiedAt
+  }
+
+  /** Null if the store has failed. That must not stop retention, or the segments that wait for their upload would fill the disk. */
   private async read(segment: ListedSegment): Promise<Timestamp | null> {
     try {
-      const { arrivedAt } = await loadManifest(this.store, segment)
-      return arrivedAt < 0 ? Infinity : arrivedAt
+      const { arrivedAt, uploadedAt } = await loadManifest(this.store, segment)
+      return arrivedAt < 0 ? Math.max(uploadedAt, segment.modifiedAt) : arrivedAt
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
-      return isDamage(error) ? Infinity : null
+      return isDamage(error) ? segment.modifiedAt : null
     }
   }
 }

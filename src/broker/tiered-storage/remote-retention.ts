@@ -25,7 +25,7 @@ export async function raiseLogStart(tiered: TieredReplica): Promise<void> {
   hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
   const own = segmentLimitsOf(log.config)
   if (own.retentionMs < 0 && own.retentionBytes < 0) return
-  if (own.retentionMs >= 0) await arrivals.load(oldestSegments(tiered), now - context.clockSteps.aheadMs(now) - own.retentionMs)
+  if (own.retentionMs >= 0) await arrivals.load(oldestSegments(tiered), now, own.retentionMs)
   // The other replicas are asked only once this one would delete a segment.
   if (!mayDelete(tiered) || retainedStart(tiered, own) <= hosted.log.logStartOffset) return
   const agreed = await context.retention.limitsOf(hosted)

@@ -170,6 +170,7 @@ export class SegmentUploader {
       endOffset,
       epochs: source.epochs(),
       arrivedAt: source.arrivedAt(),
+      uploadedAt: clock.wall(),
       aborted: await source.abortedTransactions(),
       producerSnapshot: await source.producerSnapshot(),
     }

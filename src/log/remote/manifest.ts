@@ -17,6 +17,8 @@ const manifestFields = {
   snapshotCrc: int64('0+'),
   /** The last arrival of a record; -1 if the time of the upload stands for it. */
   arrivedAt: int64('0+', { tag: 0, default: -1 }),
+  /** The start of the upload by the broker's clock; -1 from 0.8.0. */
+  uploadedAt: int64('0+', { tag: 1, default: -1 }),
 }
 
 export type Manifest = StructOf<typeof manifestFields>

@@ -21,6 +21,8 @@ export interface SegmentSource extends Upload {
   readonly producerSnapshot: Buffer
   /** The last arrival of a record, if it is known. */
   readonly arrivedAt?: Timestamp | null
+  /** By the broker's clock. */
+  readonly uploadedAt?: Timestamp
   /** Set if an earlier attempt has stored the data object. */
   readonly storedChunks?: readonly Chunk[] | undefined
   /** Wraps each pass of the store over the data. It may divide and delay the pieces. */
@@ -52,6 +54,7 @@ export async function uploadSegment(store: ObjectStore, source: SegmentSource): 
     indexesCrc: crc32c(indexes),
     snapshotCrc: crc32c(producerSnapshot),
     arrivedAt: Math.ceil(source.arrivedAt ?? -1),
+    uploadedAt: Math.ceil(source.uploadedAt ?? -1),
   }
   source.beforeCommit?.()
   await store.put(manifestKey(segment), encodeManifest(segment, manifest))

@@ -39,6 +39,8 @@ export class MemoryBucket {
   readonly archive = new Map<string, 'archived' | 'thawed'>()
   pageObjectsMax = 1_000
   latencyMs: Millis = 2
+  /** How far the clock that dates uploads is ahead. */
+  wallShiftMs: Millis = 0
   fault: (request: StoreRequest) => StoreFault | null = () => null
   /** Called before each change. `bytes` is null for a deletion. */
   onChange: (key: string, bytes: Buffer | null, node: NodeId | null) => void = () => {}
@@ -138,7 +140,7 @@ export class MemoryBucket {
     if (bytes === null && !this.objects.has(key)) return
     this.onChange(key, bytes, node)
     if (bytes === null) this.objects.delete(key)
-    else this.objects.set(key, { bytes, modifiedAt: this.clock.wall() })
+    else this.objects.set(key, { bytes, modifiedAt: this.clock.wall() + this.wallShiftMs })
   }
 
   private read(key: string, range: Parameters<ObjectStore['get']>[1], { wrongByteAt }: StoreFault): Buffer | StoreError {

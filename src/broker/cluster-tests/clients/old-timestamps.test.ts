@@ -23,8 +23,9 @@ const properties = {
 }
 
 /** Broker 1 has the only replica of a topic, whose records have timestamps in seconds. */
-async function start(nodes: number, settings: Configs = {}, brokerSettings: Configs = {}) {
+async function start(nodes: number, settings: Configs = {}, brokerSettings: Configs = {}, storeClockAheadMs = 0) {
   const world = new ClusterWorld(nodes, 1, { ...properties, ...brokerSettings })
+  world.bucket.wallShiftMs = storeClockAheadMs
   await world.startAll()
   const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds: [1] }], configs }
@@ -113,3 +114,15 @@ test('a late upload does not restart the retention', async () => {
   await world.until(() => log().localLogStartOffset === 3, 2 * marginMs)
   await assertExpiresOnTime()
 })
+
+for (const [arrival, checkMs] of [
+  ['confirmed', '100'],
+  ['unconfirmed', '10000'],
+] as const)
+  test(`a store whose clock is behind deletes no record early, if the arrival is ${arrival} at the upload`, async () => {
+    const { world, log, assertExpiresOnTime } = await start(1, tiered, { 'log.retention.check.interval.ms': checkMs }, -10 * retentionMs)
+    assert.deepEqual([log().logStartOffset, log().localLogStartOffset], [0, 3])
+    const manifest = world.bucket.objects.values().find((it) => it.bytes.includes('"arrivedAt":'))
+    assert.equal(manifest?.bytes.includes('"arrivedAt":-1'), arrival === 'unconfirmed')
+    await assertExpiresOnTime()
+  })
