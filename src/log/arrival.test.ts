@@ -106,6 +106,15 @@ test('with tied clocks, a start counts from the later one', async () => {
   assertExpiresAfter(await restart(world, log, 'a kill'), arrivedAt + retentionMs)
 })
 
+test('the later of two tied clocks does not date the records that arrive after its reading', async () => {
+  const { world, clock, log } = await start()
+  append(log, clock.now)
+  log.boundArrivals(clock.now)
+  clock.now += hourMs
+  append(log, clock.now)
+  assertExpiresAfter(await restart(world, log, 'a restart'), clock.now + retentionMs)
+})
+
 test("the time of a file from Kafka's clean shutdown counts, also after a kill before the first check", async () => {
   const { world, clock, log } = await start()
   const arrivedAt = clock.now

@@ -168,6 +168,22 @@ test('a broker that starts with its clock ahead deletes nothing while others can
   await world.until(() => startOffsets().join() === '3,3', 5_000)
 })
 
+test('of two hosts, the one whose clock is behind does not confirm its own arrivals', async () => {
+  const world = new ClusterWorld(2, 1, properties)
+  shiftClocks(world, [1], -8 * hourMs)
+  await world.startAll()
+  await create(world, 't', [1])
+  await produceRaw(world, 1, { topic: 't', partition: 0 }, buildBatch({ timestamp: 1 }, [{ key: null, value: Buffer.from('v') }]))
+  await world.clock.advance(2_000)
+  world.kill(1)
+  shiftClocks(world, [1], 0)
+  world.start(1)
+  await world.clock.advance(10_000)
+  assert.equal(logOf(world, 1, 't').logStartOffset, 0)
+  for (const { clock } of world.nodes.values()) clock.skip(2 * hourMs)
+  await world.until(() => logOf(world, 1, 't').logStartOffset === 1, 5_000)
+})
+
 test('short limits on one broker delete nothing', async () => {
   const world = new ClusterWorld(3, 1, properties)
   const short = new ClusterWorld(3, 1, { ...properties, ...limitsOf(10_000) })

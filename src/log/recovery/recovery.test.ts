@@ -161,6 +161,16 @@ test('an intact copy of a compacted log opens with any earlier high watermark, a
   })
 })
 
+test('a high watermark that a deletion of records has raised into a gap casts no doubt on the next batch', async () => {
+  await forSeeds(100, async (prng) => {
+    const log = await writeLog(prng, true)
+    const gap = (log.batches.at(-1)?.baseOffset ?? 0) - (log.batches.at(-2)?.endOffset ?? 0)
+    const logStartOffset = log.endOffset - gap
+    const loaded = await load(log, { logStartOffset, highWatermark: logStartOffset, recoveryPoint: 0 })
+    assert.deepEqual([rangesOf(loaded), loaded.logEndOffset], [[], log.endOffset])
+  })
+})
+
 test('a corrupt batch among those that a power loss may have damaged ends the log', async () => {
   await forSeeds(100, async (prng) => {
     const log = await writeLog(prng)

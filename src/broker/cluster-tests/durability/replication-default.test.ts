@@ -177,3 +177,12 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.deepEqual(await autoCreate(world), all(3))
   })
 }
+
+test('expected brokers count one by one, although they share a host', async () => {
+  const settings = { ...small, 'odradek.expected.brokers': '2' }
+  const options = { quorum: 'kraft', controllers: 1 } as const
+  const world = new ClusterWorld(2, 1, settings, options)
+  world.reconfigure(2, new ClusterWorld(2, 1, { ...settings, 'odradek.host.id': '1' }, options).node(2).config)
+  await world.startAll()
+  assert.deepEqual(await autoCreate(world), all(1))
+})
