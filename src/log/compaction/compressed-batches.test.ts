@@ -1,14 +1,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBudget } from '../../base/concurrency/background-budget.ts'
+import { compress } from '../../protocol/compression/compression.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaderBytes, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { readAll } from '../../sim/log-world.ts'
-import { join, lz4EndMark, lz4Header, lz4RawBlock, withPayload, zstdHeader, zstdRawBlock } from '../../sim/wire/compressed-streams.ts'
+import {
+  join,
+  lz4Block,
+  lz4EndMark,
+  lz4Header,
+  lz4RawBlock,
+  withPayload,
+  zstdHeader,
+  zstdRawBlock,
+} from '../../sim/wire/compressed-streams.ts'
 import { clean, compactedWorld, recordsOf, start } from './fixture.test.ts'
 
-test('the cleaner and the timestamp search read batches with the framing defects that release 0.1.0 accepted', async () => {
+test('the cleaner and the timestamp search read batches with the framing defects that earlier releases accepted', async () => {
   const batch = buildBatch(
     {},
     ['old', 'new'].map((value, i) => ({ key: Buffer.from('k'), value: Buffer.from(value), timestamp: start + i })),
@@ -19,6 +29,10 @@ test('the cleaner and the timestamp search read batches with the framing defects
     withPayload(batch, 'zstd', join(zstdHeader(), zstdRawBlock(plain), Buffer.from('trailing'))),
     withPayload(batch, 'zstd', join(zstdHeader(), zstdRawBlock(plain), zstdHeader(), zstdRawBlock(Buffer.from('trailing')))),
     withPayload(batch, 'lz4', join(lz4Header('6041'), lz4RawBlock(plain), lz4EndMark)),
+    withPayload(batch, 'lz4', join(lz4Header(), lz4Block(join('00')), lz4RawBlock(plain), lz4EndMark)),
+    withPayload(batch, 'lz4', join(lz4Header(), lz4RawBlock(plain), lz4RawBlock(Buffer.alloc(0)), Buffer.from('trailing'))),
+    withPayload(batch, 'gzip', join(compress('gzip', plain), '1f8b08000000000000ff')),
+    withPayload(batch, 'snappy', join(compress('snappy', plain), '82534e4150505900', Buffer.alloc(8))),
   ]) {
     const world = compactedWorld()
     const log = await world.open()

@@ -18,8 +18,8 @@ const firstBufferBytesMax = 4_000_000
 export interface DecompressOptions {
   readonly maxBytes: number
   /**
-   * True for bytes from a producer, which are refused wherever Kafka refuses them. False for stored batches: logs written by release 0.1.0
-   * can hold lz4 and zstd streams with framing defects, and their records must stay readable.
+   * True for bytes from a producer, which are refused wherever Java's consumer would refuse them. False for stored batches: earlier
+   * releases accepted some framing defects, and those records must stay readable.
    */
   readonly strict: boolean
   /** Provides the output buffers. */
@@ -48,9 +48,9 @@ export function* decompressInSlices(codec: Codec, bytes: Buffer, options: Decomp
 function decode(codec: Exclude<Codec, 'none'>, bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
   switch (codec) {
     case 'gzip':
-      return gunzip(bytes, out, budget)
+      return gunzip(bytes, out, budget, strict)
     case 'snappy':
-      return snappyDecompress(bytes, out, budget)
+      return snappyDecompress(bytes, out, budget, strict)
     case 'lz4':
       return lz4Decompress(bytes, out, budget, strict)
     case 'zstd':

@@ -1,5 +1,6 @@
 import { constants, crc32, deflateRawSync } from 'node:zlib'
 import { MalformedError } from '../reader.ts'
+import { emptyStreamsInRowMax } from './java-limits.ts'
 import type { Output } from './output.ts'
 import { createStepDecoder, type StepDecoder } from './step-decoder.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
@@ -27,16 +28,23 @@ const compressWeight = 8
 let scratch: Buffer | undefined
 let idleInflater: StepDecoder | undefined
 
-/** Reads gzip members as Java's GZIPInputStream does: after the first member, bytes that are not a valid header are ignored. */
-export function* gunzip(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
+/**
+ * Reads gzip members as Java's GZIPInputStream does: after the first member, bytes that are not a valid header are ignored. Without
+ * `strict`, so is a rest that is too short for a member, as in older Java releases.
+ */
+export function* gunzip(bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
   let at = headerEnd(bytes, 0)
   if (at === null) throw new MalformedError('gzip: the header is invalid or truncated')
   const inflater = idleInflater ?? createStepDecoder('gzip')
   idleInflater = undefined
   try {
-    while (at !== null) {
+    for (let emptyMembers = 0; at !== null;) {
+      const outAt = out.length
       const end: number = yield* inflateMember(inflater, bytes, at, out, budget)
-      at = bytes.length - end > fixedHeaderBytes + trailerBytes ? headerEnd(bytes, end) : null
+      emptyMembers = out.length === outAt ? emptyMembers + 1 : 0
+      if (strict && emptyMembers > emptyStreamsInRowMax)
+        throw new MalformedError(`gzip: more than ${emptyStreamsInRowMax} members in a row are empty`)
+      at = strict || bytes.length - end > fixedHeaderBytes + trailerBytes ? headerEnd(bytes, end) : null
     }
   } finally {
     idleInflater = inflater

@@ -46,15 +46,49 @@ interface Frame {
 /** Without `strict`, reserved bits, empty blocks and violations of the end-of-block rules are tolerated. */
 export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
   const frame = frameHeader(bytes, strict)
+  const end = yield* decodeBlocks(bytes, frame, frame.at, out, budget, strict)
+  if (frame.hasContentChecksum && bytes.length - end < 4) throw truncated()
+  if (isEmptyRawBlock(bytes, end)) yield* decodeAfterEmptyRawBlock(bytes, frame, end, out, budget, strict)
+}
+
+function isEmptyRawBlock(bytes: Buffer, end: number): boolean {
+  return bytes.readUInt32LE(end - 4) === rawBlockBit
+}
+
+/**
+ * Kafka takes an empty raw block for the end mark, whereas liblz4 and release 0.1.0 read on. So valid blocks after it belong to a stored
+ * batch, and anything else is ignored. A produced batch must have the same content in both readings.
+ */
+function* decodeAfterEmptyRawBlock(
+  bytes: Buffer,
+  frame: Frame,
+  from: number,
+  out: Output,
+  budget: WorkBudget,
+  strict: boolean,
+): Sliced<void> {
+  const outAt = out.length
+  try {
+    for (let at = from; isEmptyRawBlock(bytes, at) && bytes.length - at > 4;) {
+      at = yield* decodeBlocks(bytes, frame, at + (frame.hasBlockChecksums ? 4 : 0), out, budget, false)
+      if (budget.spend(callCostBytes)) yield
+    }
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error
+    out.truncate(outAt)
+  }
+  if (strict && out.length > outAt) throw dataAfterEmptyBlock()
+}
+
+/** Decodes up to the end mark or an empty raw block, and returns the position after it. */
+function* decodeBlocks(bytes: Buffer, frame: Frame, from: number, out: Output, budget: WorkBudget, strict: boolean): Sliced<number> {
+  if (bytes.length - from < 4) throw truncated()
   const checksumBytes = frame.hasBlockChecksums ? 4 : 0
-  let at = frame.at
-  let hasGap = false
-  for (;;) {
+  for (let at = from, hasGap = false; ;) {
     const size = bytes.readUInt32LE(at)
     at += 4
     const length = size & ~rawBlockBit
-    // Kafka also treats an empty raw block as the end mark.
-    if (length === 0 && (size === 0 || strict || bytes.length - at <= 4)) break
+    if (length === 0) return at
     const end = at + length
     if (length > frame.blockBytesMax)
       throw new MalformedError(`lz4: a block has ${length} bytes, but the frame allows ${frame.blockBytesMax}`)
@@ -69,12 +103,15 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
       out.append(plain, 0, plain.length)
     }
     // Kafka's reader can mistake an empty block for the end of the stream, and then fails on the record that the block interrupts.
-    if (out.length === outAt) hasGap = outAt > 0
-    else if (hasGap && strict) throw new MalformedError('lz4: there is an empty block between two others')
+    if (out.length === outAt) hasGap = true
+    else if (hasGap && strict) throw dataAfterEmptyBlock()
     at = end + checksumBytes
     if (budget.spend(callCostBytes + length + out.length - outAt)) yield
   }
-  if (frame.hasContentChecksum && bytes.length - at < 4) throw truncated()
+}
+
+function dataAfterEmptyBlock(): MalformedError {
+  return new MalformedError('lz4: a block with data follows an empty block')
 }
 
 function truncated(): MalformedError {

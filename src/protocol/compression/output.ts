@@ -60,6 +60,12 @@ export class Output {
     return this.buffer
   }
 
+  /** Drops the output after `length`, which is an earlier value of the length. */
+  truncate(length: number): void {
+    this.length = length
+    this.keptBytes = Math.min(this.keptBytes, length)
+  }
+
   /** Appends `source[from, to)`. @throws DecompressedTooLargeError */
   append(source: Buffer, from: number, to: number): void {
     const at = this.length

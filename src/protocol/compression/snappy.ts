@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
+import { emptyStreamsInRowMax, snappyChunkBytesMax } from './java-limits.ts'
 import { nativePackage } from './native-package.ts'
 import type { Output } from './output.ts'
 import { decodeBlockInScript } from './snappy-block.ts'
@@ -21,32 +22,43 @@ let lacksPackage = false
 const MAGIC = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00])
 const MAGIC_HEAD = MAGIC.readInt32BE(0)
 const streamHeaderBytes = 16
+const versionAt = 8
 const VERSION = 1
 /** The block size of snappy-java. */
 const blockBytes = 32_768
 /** The densest element of a block encodes a 64-byte copy in three bytes. */
 const RATIO_MAX = 22
 
-export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
+export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
   if (!startsStream(bytes, 0)) {
     if (budget.spend(decodeBlock(bytes, out))) yield
     return
   }
   // SnappyInputStream ends without an error at an incomplete length.
-  for (let at = streamHeaderBytes; bytes.length - at >= 4;) {
+  for (let at = streamHeaderBytes, headersInRow = 0; bytes.length - at >= 4;) {
     const length = bytes.readInt32BE(at)
     let workBytes = callCostBytes
     if (length === MAGIC_HEAD && startsStream(bytes, at)) {
+      headersInRow += 1
+      if (strict) checkLaterHeader(bytes.readInt32BE(at + versionAt), headersInRow)
       at += streamHeaderBytes
     } else {
+      headersInRow = 0
       at += 4
       if (length < 0 || length > bytes.length - at)
         throw new MalformedError(`snappy: a block declares ${length} bytes, but ${bytes.length - at} remain`)
+      if (strict && length > snappyChunkBytesMax) throw new MalformedError(`snappy: a block exceeds ${snappyChunkBytesMax} bytes`)
       workBytes = decodeBlock(bytes.subarray(at, at + length), out)
       at += length
     }
     if (budget.spend(workBytes)) yield
   }
+}
+
+/** SnappyInputStream checks the version in every header but the first. */
+function checkLaterHeader(version: number, headersInRow: number): void {
+  if (version < VERSION) throw new MalformedError(`snappy: a concatenated stream has version ${version}`)
+  if (headersInRow > emptyStreamsInRowMax) throw new MalformedError(`snappy: more than ${emptyStreamsInRowMax} streams in a row are empty`)
 }
 
 function startsStream(bytes: Buffer, at: number): boolean {
@@ -96,8 +108,8 @@ export function* snappyCompress(bytes: Buffer, budget: WorkBudget): Sliced<Buffe
   const { compressSync } = snappy()
   const header = Buffer.alloc(streamHeaderBytes)
   MAGIC.copy(header)
-  header.writeInt32BE(VERSION, 8)
-  header.writeInt32BE(VERSION, 12)
+  header.writeInt32BE(VERSION, versionAt)
+  header.writeInt32BE(VERSION, versionAt + 4)
   const out: Buffer[] = [header]
   for (let at = 0; at < bytes.length; at += blockBytes) {
     const part = compressSync(bytes.subarray(at, at + blockBytes), { copyOutputData: true })

@@ -1,4 +1,4 @@
-// Finds the ends of zstd frames (RFC 8878). The decoder of node:zlib does not report them, and runtimes differ in what they do after one.
+// Finds the ends and windows of zstd frames (RFC 8878). The decoder of node:zlib reports neither, and runtimes differ in what they do after one.
 import { MalformedError } from '../reader.ts'
 import type { Sliced, WorkBudget } from './work-budget.ts'
 
@@ -6,6 +6,8 @@ const frameMagic = 0xfd2fb528
 /** The lowest four bits are free. */
 const skippableMagic = 0x184d2a50
 const magicBytes = 4
+const windowAt = 5
+const windowLogMin = 10
 const skippableHeaderBytes = 8
 const blockHeaderBytes = 3
 const checksumBytes = 4
@@ -37,6 +39,37 @@ function* dataFrameEnd(bytes: Buffer, descriptorAt: number, budget: WorkBudget):
     if (budget.spend(blockCostBytes)) yield
   }
   return Infinity
+}
+
+export interface ZstdWindow {
+  /** The largest distance that a match may have. */
+  readonly windowBytes: number
+  /** Infinity if the frame does not state it. */
+  readonly contentBytes: number
+}
+
+/** Null for a frame that has no window descriptor: a skippable frame, a single segment, or a truncated header. */
+export function zstdWindowOf(frame: Buffer): ZstdWindow | null {
+  if (frame.length <= windowAt || frame.readUInt32LE(0) !== frameMagic) return null
+  const descriptor = frame.readUInt8(magicBytes)
+  const headerEnd = magicBytes + headerBytes(descriptor)
+  if ((descriptor & singleSegmentFlag) !== 0 || frame.length < headerEnd) return null
+  const window = frame.readUInt8(windowAt)
+  const windowBytes = 2 ** (windowLogMin + (window >>> 3)) * (1 + (window & 7) / 8)
+  return { windowBytes, contentBytes: contentSize(frame, headerEnd, descriptor >>> 6) }
+}
+
+function contentSize(frame: Buffer, end: number, sizeCode: number): number {
+  if (sizeCode === 0) return Infinity
+  if (sizeCode === 1) return 256 + frame.readUInt16LE(end - 2)
+  return sizeCode === 2 ? frame.readUInt32LE(end - 4) : Number(frame.readBigUInt64LE(end - 8))
+}
+
+/** A copy of a frame that has a window descriptor. `windowBytes` is a power of two. */
+export function withZstdWindow(frame: Buffer, windowBytes: number): Buffer {
+  const copy = Buffer.from(frame)
+  copy.writeUInt8((Math.log2(windowBytes) - windowLogMin) << 3, windowAt)
+  return copy
 }
 
 /** The descriptor, the window, the dictionary's id and the content size. */

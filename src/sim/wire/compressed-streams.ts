@@ -68,6 +68,13 @@ export function zstdRleBlock(count: number, isLast = true): Buffer {
   return join(uint32LE(count * 8 + 2 + Number(isLast)).subarray(0, 3), '00')
 }
 
+/** A block that copies 3 to 34 bytes from `distance` bytes back. It has no literals, and one sequence whose three codes are given as RLE. */
+export function zstdMatchBlock(distance: number, length: number, isLast = true): Buffer {
+  const offsetCode = 31 - Math.clz32(distance + 3)
+  const body = join('00015400', Buffer.of(offsetCode, length - 3), uint32LE(distance + 3).subarray(0, 1 + (offsetCode >> 3)))
+  return join(uint32LE(body.length * 8 + 4 + Number(isLast)).subarray(0, 3), body)
+}
+
 /** One stream that decompresses to the concatenation of `parts`, each compressed separately. A buffer that repeats is compressed once. */
 export function streamOfParts(codec: (typeof compressedCodecs)[number], parts: readonly Buffer[]): Buffer {
   const headerBytes = { gzip: 0, snappy: 16, lz4: lz4Header().length, zstd: 0 }[codec]
