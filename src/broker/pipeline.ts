@@ -7,9 +7,9 @@ import type { GroupHandlersContext } from './api/groups/context.ts'
 import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
 import { StaleCommits } from './api/groups/stale-commits.ts'
 import { abortingMovedCommits } from './api/groups/txn-offset-commit.ts'
-import { EarlierProduces } from './api/produce/earlier-produces.ts'
 import { readinessRules } from './api/readiness/readiness-rules.ts'
 import { readyHandlers } from './api/readiness/ready-handlers.ts'
+import { RequestOrder } from './api/request-order.ts'
 import type { BrokerParts } from './broker-parts.ts'
 import type { BrokerHandlers } from './client-workarounds/client-workaround.ts'
 import { isolatedHandlers } from './fitness/isolated-handlers.ts'
@@ -37,8 +37,8 @@ export const stages: readonly Stage[] = [
   {
     name: 'Order',
     apis: 'all that can see records',
-    work: 'Waits for the earlier Produce requests of the connection.',
-    wrap: (next, { replicas: { hosted } }) => new EarlierProduces(hosted).wrap(next),
+    work: 'Waits for the earlier Produce requests of the connection. A request for end offsets also waits for its fetches.',
+    wrap: (next, { replicas: { hosted } }) => new RequestOrder(hosted).wrap(next),
   },
   {
     name: 'Isolation',

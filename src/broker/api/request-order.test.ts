@@ -1,9 +1,9 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { apis } from '../../../protocol/apis.ts'
-import { batchOf, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
-import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { apis } from '../../protocol/apis.ts'
+import { batchOf, createTopic, fetchOver, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 /** One connection to the leader of the topic `t`. The topic `solo` has its only replica there. */
 async function connect(nodes: number) {
@@ -51,6 +51,23 @@ for (const [nodes, acks] of [
     const [, , end, , start] = await world.run(Promise.all(pipelined))
     assert.deepEqual([end, start], [2, 3])
   })
+
+test('an end offset is not lower than the records of an earlier Fetch that waited', async () => {
+  const { world, leader, peer, endOffset } = await connect(1)
+  const options = { timeoutMs: requestMs }
+  const { topics } = await world.run(peer.request(apis.metadata, 12, { topics: [{ name: 't' }] }, options))
+  const epochEndOffset = async (): Promise<number | undefined> => {
+    const body = { replicaId: -1, topics: [{ topic: 't', partitions: [{ partition: 0, leaderEpoch: 0 }] }] }
+    return (await peer.request(apis.offsetForLeaderEpoch, 4, body, options)).topics[0]?.partitions[0]?.endOffset
+  }
+  for (const [offset, request] of [endOffset, epochEndOffset].entries()) {
+    const pipelined = Promise.all([fetchOver(peer, topics[0]?.topicId ?? '', 0, offset, { maxWaitMs: 5_000 }), request()])
+    await world.clock.advance(100)
+    await produceRaw(world, leader, { topic: 't', partition: 0 }, batchOf('a'))
+    const [fetched, end] = await world.run(pipelined)
+    assert.deepEqual([textsOf(fetched.records), end], [['a'], offset + 1])
+  }
+})
 
 test('a Metadata request behind a slow Produce request does not stop the batches of other partitions', async () => {
   const { world, leader, produce, metadata } = await connect(3)
