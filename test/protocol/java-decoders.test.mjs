@@ -1,4 +1,5 @@
 // @tier integration
+// @seconds 12
 // A stored batch that a Java consumer cannot read stops that consumer for good. So Java must read every batch that a leader accepts, and
 // find the same records in it as Odradek does. For a longer search, set WIRE_SEED and WIRE_STREAMS.
 import assert from 'node:assert/strict'
