@@ -114,6 +114,7 @@ test('a segment that compaction has emptied does not delay retention after a res
     log.roll(timestamp)
   }
   await clean(world, log)
+  log.confirmArrivals(world.clock.now)
   await log.close()
   world.clock.now = start + 9_000
   assert.equal((await world.open()).deleteOldSegments(2, world.clock.now), 2)
