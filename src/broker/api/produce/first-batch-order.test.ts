@@ -4,11 +4,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId } from '../../../base/units.ts'
+import { headerOrProblem } from '../../../log/segments/batch.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { errorName } from '../../../protocol/errors.ts'
+import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { DeletedTopics } from '../../metadata/deleted-topics.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { FirstBatchOrder } from './first-batch-order.ts'
 
 const at = { topic: 't', partition: 0 }
 
@@ -163,4 +167,29 @@ test('a producer that gives up a large batch of several records continues after 
   assert.equal(await sendSized(0, 600, 600), 'MESSAGE_TOO_LARGE')
   assert.deepEqual(await send(1, 2, 2, 3), ['NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE'])
   assert.deepEqual(stored(), ['2', '3'])
+})
+
+/** Whether an empty partition accepts sequence 1 after sequence 0 got `error`, when the retriable refusals have expired. */
+async function acceptsSecondBatch(topic: string, error: number): Promise<boolean> {
+  const { clock } = new ClusterWorld(1, 7)
+  const order = new FirstBatchOrder(clock, new DeletedTopics())
+  const batch = (baseSequence: number) =>
+    buildBatch({ producerId: 1, producerEpoch: 0, baseSequence, timestamp: 0 }, [{ value: Buffer.from('a') }])
+  order.onRejected(topic, 0, batch(0), error)
+  await clock.advance(60_000)
+  const second = headerOrProblem(batch(1), 0)
+  assert.ok(typeof second !== 'string')
+  const partition = { topic, partition: 0, log: { logEndOffset: 0, hasProducer: () => false } } as unknown as HostedPartition
+  return order.check(topic, partition, second, false) === null
+}
+
+test('no batch overtakes a first one that its producer sends again', async () => {
+  assert.equal(await acceptsSecondBatch('t', ErrorCode.INVALID_RECORD), true)
+  for (const name of ['NOT_ENOUGH_REPLICAS', 'CONCURRENT_TRANSACTIONS', 'OUT_OF_ORDER_SEQUENCE_NUMBER'] as const)
+    assert.equal(await acceptsSecondBatch('t', ErrorCode[name]), false, name)
+})
+
+test('a refusal for a name that is too long for a topic is not remembered', async () => {
+  assert.equal(await acceptsSecondBatch('t'.repeat(249), ErrorCode.TOPIC_AUTHORIZATION_FAILED), true)
+  assert.equal(await acceptsSecondBatch('t'.repeat(250), ErrorCode.TOPIC_AUTHORIZATION_FAILED), false)
 })

@@ -3,6 +3,7 @@ import type { Millis } from '../../../base/units.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { BatchRefused } from '../../../protocol/records/leader-checks.ts'
+import { topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
@@ -48,6 +49,8 @@ export class FirstBatchOrder {
 
   /** Call this for every batch that was not appended. `topic` is the name or the id, whichever the request has; `records` are not validated. */
   onRejected(topic: string, partition: number, records: Buffer, error: number): void {
+    // No topic has such a name, and the keys would keep up to 32 KiB each.
+    if (topic.length > topicNameLengthMax) return
     const header = headerOrProblem(records, 0)
     if (typeof header === 'string' || header.producerId < 0) return
     const { baseSequence, recordCount } = header
