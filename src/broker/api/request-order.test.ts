@@ -1,13 +1,14 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Handlers } from '../../network/server/handlers.ts'
 import { apis } from '../../protocol/apis.ts'
 import { batchOf, createTopic, fetchOver, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 /** One connection to the leader of the topic `t`. The topic `solo` has its only replica there. */
-async function connect(nodes: number) {
-  const world = new ClusterWorld(nodes, 3)
+async function connect(nodes: number, wrapHandlers = (handlers: Handlers) => handlers) {
+  const world = new ClusterWorld(nodes, 3, {}, { wrapHandlers })
   await world.startAll()
   await createTopic(world, 't', nodes)
   const leader = world.leaderOf('t', 0)
@@ -51,6 +52,19 @@ for (const [nodes, acks] of [
     const [, , end, , start] = await world.run(Promise.all(pipelined))
     assert.deepEqual([end, start], [2, 3])
   })
+
+test('ListOffsets sees the records of a request with acks=0 whose append was deferred', async () => {
+  const { world, produce, endOffset } = await connect(1, (handlers) => ({
+    ...handlers,
+    produce: async (request, context) => {
+      assert.ok(handlers.produce !== undefined)
+      await Promise.resolve()
+      return handlers.produce(request, context)
+    },
+  }))
+  const [, end] = await world.run(Promise.all([produce('t', 0), endOffset()]))
+  assert.equal(end, 1)
+})
 
 test('an end offset is not lower than the records of an earlier Fetch that waited', async () => {
   const { world, leader, peer, endOffset } = await connect(1)
