@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AdminError } from '../network/client/admin-error.ts'
+import type { Handlers } from '../network/server/handlers.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 import { apiErrorOf } from './http/api/errors.ts'
-import { withDoubtAfterResend } from './resent-changes.ts'
-import { createPartitions, createTopic } from './topic-changes.ts'
+import { watchResends, withDoubtAfterResend } from './resent-changes.ts'
+import { createPartitions, createTopic, previewTopic } from './topic-changes.ts'
 
 const topic = { name: 't', partitions: 1, replicationFactor: 1 }
 const statusOf = (error: unknown): number => apiErrorOf(error, { write: () => assert.fail(String(error)) }, 'test').status
@@ -61,6 +62,24 @@ test('a refusal is in doubt if the broker has sent the change again to the next 
   const error = await failedGrowth(world)
   assert.match(String(error), /INVALID_PARTITIONS/)
   assert.equal(statusOf(error), 503)
+})
+
+test('a repeated request that only validates leaves no doubt', async () => {
+  let timeouts = 1
+  const wrapHandlers = (handlers: Handlers): Handlers => ({
+    ...handlers,
+    createTopics: (request, context) => {
+      assert.ok(handlers.createTopics !== undefined)
+      if (timeouts-- <= 0) return handlers.createTopics(request, context)
+      return { topics: [{ name: 't', errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: null }] }
+    },
+  })
+  const world = new ClusterWorld(1, 1, {}, { wrapHandlers })
+  await world.startAll()
+  const client = world.admin()
+  const wasResent = watchResends(client)
+  await world.run(previewTopic(client, topic))
+  assert.deepEqual([timeouts, wasResent()], [-1, false])
 })
 
 test('no transient code gets a status that means a refusal', () => {

@@ -3,6 +3,7 @@ import type { AdminClient } from '../network/client/admin-client.ts'
 import { AdminError } from '../network/client/admin-error.ts'
 import type { RequestBody } from '../network/client/connections.ts'
 import type { Api } from '../protocol/api-row.ts'
+import { apis } from '../protocol/apis.ts'
 import { resentField } from '../protocol/resent-request.ts'
 import { type Message, type Schema, within } from '../protocol/schema.ts'
 
@@ -24,17 +25,36 @@ export async function reportingResends<Req extends Schema, Res extends Schema>(
   return response
 }
 
-/** Runs a change that has `client` to itself. If it fails after a request to the controller was repeated, the error is in doubt. */
+export const resendNote = 'A request was repeated, and an earlier attempt may have taken effect.'
+
+const resendCounts = new WeakMap<AdminClient, { count: number }>()
+
+/** Returns a function that shows whether a change of `client` has been sent to the controller twice since this call. */
+export function watchResends(client: AdminClient): () => boolean {
+  const resends = resendCounts.getOrInsertComputed(client, countResends)
+  const countBefore = resends.count
+  return () => resends.count > countBefore
+}
+
+function countResends(client: AdminClient): { count: number } {
+  const resends = { count: 0 }
+  client.wrapControllerRequest = (api, body, send) =>
+    isChange(api.key, body) ? reportingResends(api, body, send, () => void (resends.count += 1)) : send(body)
+  return resends
+}
+
+function isChange(apiKey: number, body: object): boolean {
+  return apiKey !== apis.describeQuorum.key && !('validateOnly' in body && body.validateOnly === true)
+}
+
+/** If `change` fails after a request to the controller was repeated, the error is in doubt. The request may be that of a concurrent call. */
 export async function withDoubtAfterResend<T>(client: AdminClient, change: () => Promise<T>): Promise<T> {
-  const request = { isResent: false }
-  client.wrapControllerRequest = (api, body, send) => reportingResends(api, body, send, () => void (request.isResent = true))
+  const wasResent = watchResends(client)
   try {
     return await change()
   } catch (error) {
-    if (!request.isResent || !(error instanceof AdminError) || error.isInDoubt) throw error
-    const message = `${error.message} The request was repeated, and an earlier attempt may have taken effect.`
-    throw new AdminError(error.code, message, { cause: error, isInDoubt: true })
-  } finally {
-    client.wrapControllerRequest = null
+    if (!wasResent() || !(error instanceof AdminError) || error.isInDoubt) throw error
+    const { code, message, reason, configKeys, isLasting } = error
+    throw new AdminError(code, `${message} ${resendNote}`, { cause: error, reason, configKeys, isLasting, isInDoubt: true })
   }
 }

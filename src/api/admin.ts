@@ -1,4 +1,5 @@
 import { describeCluster } from '../admin/cluster.ts'
+import { withDoubtAfterResend } from '../admin/resent-changes.ts'
 import { AdminClient } from '../network/client/admin-client.ts'
 import { clientPorts } from '../node/system/client-ports.ts'
 import { clearInterval, setInterval } from '../node/system/real-timers.ts'
@@ -23,7 +24,7 @@ export async function openAdmin(options: AdminOptions): Promise<Admin> {
 
   function bound<Args extends unknown[], Result>(operation: (client: AdminClient, ...args: Args) => Promise<Result>) {
     return async (...args: Args): Promise<Result> => {
-      const result = operation(client, ...args)
+      const result = withDoubtAfterResend(client, () => operation(client, ...args))
       pending.add(result)
       // The clock's timers do not keep the process alive, and between two attempts nothing else does.
       const keepAlive = setInterval(() => {}, keepAliveMs)

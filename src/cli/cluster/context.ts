@@ -1,3 +1,4 @@
+import { watchResends } from '../../admin/resent-changes.ts'
 import { addressOf } from '../../base/address.ts'
 import { AdminClient, type AdminClientOptions } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -50,6 +51,7 @@ export class Context {
   private readonly ports = clientPorts()
   private readonly connection: Connection
   private readonly clients: (AdminClient | Context)[] = []
+  private readonly resendChecks: (() => boolean)[] = []
   private progressLine = { isShown: false, nextAt: 0 }
   private lastProblem = ''
   /** The clients of one command meet the same problem. */
@@ -83,6 +85,7 @@ export class Context {
         ? this.client.fork()
         : new AdminClient({ ...this.ports, network }, { ...connection, timeoutMs: this.flags.timeout, ...messages, ...options })
     this.clients.push(client)
+    this.resendChecks.push(watchResends(client))
     return client
   }
 
@@ -91,7 +94,13 @@ export class Context {
     const context = new Context(this.terminal, { ...this.flags, timeout }, connection, this.signal, this.schemaRegistryOptions)
     context.progressLine = this.progressLine
     this.clients.push(context)
+    this.resendChecks.push(() => context.hasResentChange)
     return context
+  }
+
+  /** A change was sent to the controller twice, so its own first attempt may be the reason for a refusal. */
+  get hasResentChange(): boolean {
+    return this.resendChecks.some((wasResent) => wasResent())
   }
 
   /** Whether `--command-config` names a schema registry, whose ids may differ from those of the cluster's own. */

@@ -1,3 +1,4 @@
+import { resendNote } from '../../admin/resent-changes.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
@@ -27,13 +28,15 @@ export async function runCommand(
   // The clock's timers do not keep the process alive, and between two attempts nothing else does.
   const keepAlive = setInterval(() => {}, keepAliveMs)
   const warn = (message: string): void => void terminal.stderr.write(`${escapeText(message)}\n`)
+  let opened: Context | null = null
   const fail = (lines: readonly string[], status: number): number => {
     for (const line of lines) warn(line)
+    if (opened?.hasResentChange === true) warn(resendNote)
     return status
   }
   let status: number
   try {
-    const context = await openContext(terminal, flags, abort.signal, warn)
+    const context = (opened = await openContext(terminal, flags, abort.signal, warn))
     const { ssh } = flags
     const run = async (): Promise<number | void> => {
       await checkInput?.(context)
@@ -48,7 +51,7 @@ export async function runCommand(
     clearInterval(keepAlive)
   }
   // A reader such as `head` closes the pipe when it has enough.
-  if (output.error === null || output.error.code === 'EPIPE') return status
+  if (output.error === null || output.error.code === 'EPIPE') return status === exitCodes.ok ? status : fail([], status)
   return fail([`Cannot write the output: ${output.error.message}.`], exitCodes.failed)
 }
 
