@@ -225,7 +225,7 @@ export interface Disk {
   bootId(): string | null
   /**
    * Identifies a file as `file@device`, without spaces. A copy has another `file`. `device` changes when the disk is attached again, and holds
-   * only until a reboot. A part that is unknown is empty.
+   * only until a reboot. A part that the system does not provide is empty, and so is the stamp of a missing file. A failed lookup throws.
    */
   stampOf?(path: string): string
   /**

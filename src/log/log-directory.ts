@@ -231,8 +231,13 @@ export class LogDirectory {
     return this.unopened.closed
   }
 
-  /** Whether a log of that name exists, open or not. */
+  /** Whether a log of that name exists, open or not. A failed lookup takes the directory offline; the logs found at its start then count. */
   holds(name: string): boolean {
+    return this.unlessFailed(() => this.findLog(name)) ?? (this.closed.has(name) || this.corrupt.has(name))
+  }
+
+  /** Throws DiskError. */
+  private findLog(name: string): boolean {
     return this.open.has(name) || (!this.pendingRenames.has(name) && this.paths.has(name))
   }
 
@@ -319,7 +324,7 @@ export class LogDirectory {
     const existing = this.open.get(name)
     if (existing !== undefined) return existing
     this.prepareName(topic, partition)
-    const isNew = !this.paths.has(name)
+    const isNew = !this.guardNow(() => this.paths.has(name))
     if (isNew) this.forget(name)
     try {
       const log = await this.openLog(() => this.paths.pathOf(name), topic, partition, topicId, config, {})
@@ -413,17 +418,13 @@ export class LogDirectory {
   }
 
   /**
-   * Takes the directory offline if it has disappeared, or if the lookup fails. Open files keep working after a disk is removed or unmounted, so no I/O error would
-   * show it.
+   * Takes the directory offline if it has disappeared, or if the lookup fails. Open files keep working after a disk is removed or unmounted,
+   * so no I/O error would show it.
    */
   checkPresence(): void {
     const path = this.identityPath
-    try {
-      if (this.failure === null && !this.ports.disk.exists(path)) this.goOffline(new DiskError('ENOENT', path, 'find'))
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.goOffline(error)
-    }
+    if (this.failure === null && this.unlessFailed(() => this.ports.disk.exists(path)) === false)
+      this.goOffline(new DiskError('ENOENT', path, 'find'))
   }
 
   /**
@@ -433,13 +434,13 @@ export class LogDirectory {
   readSmall(name: string): Buffer | null {
     const { disk } = this.ports
     const path = `${this.path}/${name}`
-    try {
-      return this.failure === null && disk.exists(path) ? disk.descriptors.waitingIfShort(() => disk.readSmall(path)) : null
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.goOffline(error)
-      return null
-    }
+    if (this.failure !== null) return null
+    return this.unlessFailed(() => (disk.exists(path) ? disk.descriptors.waitingIfShort(() => disk.readSmall(path)) : null))
+  }
+
+  /** `Disk.stampOf` the directory's meta.properties. A failure takes the directory offline, as in `readSmall`. */
+  readStamp(): string {
+    return this.unlessFailed(() => this.ports.disk.stampOf?.(this.identityPath)) ?? ''
   }
 
   /** Frees the journal's space in the background. Call this after setting `isFull`. */
@@ -669,7 +670,7 @@ export class LogDirectory {
     return this.open.get(log.name) === log || this.futures.get(log.name) === log
   }
 
-  private readonly hasLog = (name: string): boolean => this.futureLogs.has(name) || this.holds(name)
+  private readonly hasLog = (name: string): boolean => this.futureLogs.has(name) || this.findLog(name)
 
   private live(): readonly PartitionLog[] {
     return [...this.open.values(), ...this.futures.values()]
@@ -884,12 +885,22 @@ export class LogDirectory {
   }
 
   /** Takes the directory offline if `work` throws any DiskError. */
-  private guardNow(work: () => void): void {
+  private guardNow<T>(work: () => T): T {
     try {
-      work()
+      return work()
     } catch (error) {
       if (error instanceof DiskError) this.goOffline(error)
       throw error
+    }
+  }
+
+  /** Like `guardNow`, but returns null after the DiskError. */
+  private unlessFailed<T>(work: () => T): T | null {
+    try {
+      return this.guardNow(work)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      return null
     }
   }
 

@@ -63,7 +63,7 @@ for (const code of failureCodes) {
     const outcomes = await simulated((disk) => (disk.callFault = () => code))
     assert.deepEqual(await real(t, 'all', code), outcomes)
     const silent = Object.keys(outcomes).filter((it) => outcomes[it] !== code)
-    assert.deepEqual(silent, ['setModifiedTime', 'restrictAccess', 'stampOf'])
+    assert.deepEqual(silent, ['setModifiedTime', 'restrictAccess'])
   })
 }
 

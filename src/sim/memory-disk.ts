@@ -344,7 +344,7 @@ export class MemoryDisk implements Disk {
 
   /** Each file has its own number, as with an inode. */
   stampOf(path: string): string {
-    if (this.callFault('stampOf', path) !== null) return ''
+    this.maybeFail('stampOf', path)
     const node = this.find(path)
     if (node !== undefined && !this.stamps.has(node)) this.stamps.set(node, `${this.stamps.size}@`)
     return node === undefined ? '' : (this.stamps.get(node) ?? '')

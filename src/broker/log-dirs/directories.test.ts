@@ -84,14 +84,36 @@ test('a failed lookup takes a directory offline, and the other one keeps serving
   assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*ESTALE/)
 })
 
-for (const name of [positionFileName, '.odradek_registered', '.odradek_start', 'log-start-offset-checkpoint']) {
+test('one failed lookup for a new partition takes its directory offline, and the partition is created in the other one', async () => {
+  const world = await twoDirectories(5)
+  const { disk } = world.node(1)
+  let failures = 0
+  disk.callFault = (call, path) => (call === 'exists' && path.startsWith('/data/b/u-') && failures++ === 0 ? 'EIO' : null)
+  // The first directory has more logs then, so the broker prefers the one that fails.
+  await createTopic(world, 'odd', 3)
+  await createTopic(world, 'u', 3, {}, 3)
+  await world.clock.advance(1_000)
+  assert.deepEqual(
+    disk.list('/data/a').filter((it) => it.startsWith('u-')),
+    ['u-0', 'u-1', 'u-2'],
+  )
+  assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*EIO/)
+})
+
+for (const [failing, name] of [
+  ['exists', positionFileName],
+  ['exists', '.odradek_registered'],
+  ['exists', '.odradek_start'],
+  ['exists', 'log-start-offset-checkpoint'],
+  ['stampOf', 'meta.properties'],
+]) {
   test(`a directory whose ${name} cannot be looked up is offline until the next start`, async () => {
     const world = await twoDirectories(5)
     const { disk } = world.node(1)
     const inB = [0, 1, 2, 3].map((at) => disk.exists(`/data/b/t-${at}`))
     const isInSync = (at: number): boolean => world.partition('t', at)?.isr.includes(1) === true
     world.kill(1)
-    disk.callFault = (call, path) => (call === 'exists' && path === `/data/b/${name}` ? 'EIO' : null)
+    disk.callFault = (call, path) => (call === failing && path === `/data/b/${name}` ? 'EIO' : null)
     world.start(1)
     await world.until(() => world.node(1).incarnation?.started === true, 20_000)
     await world.until(() => inB.every((isInB, at) => isInSync(at) === !isInB), 30_000)

@@ -501,6 +501,8 @@ export class HostedPartitions {
       )
       return undefined
     }
+    // A failed lookup has just taken the directory offline.
+    if (choice.failure !== null && !choice.holds(name)) return this.directoryFor(topic, state)
     for (const other of healthy) if (other !== choice && choice.logs.has(name)) other.setAsideLog(topic, state.partition, 'duplicate')
     return choice
   }

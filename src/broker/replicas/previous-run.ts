@@ -34,12 +34,11 @@ interface Start {
  * 3. No log may be missing or corrupt at its end, and no journal may be corrupt.
  */
 export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory[], claimed: PreviousRun): PreviousRun {
-  const { disk, entropy, log } = deps
+  const { entropy, log } = deps
   const { previousBrokerEpoch } = claimed
   const online = directories
-    .map((directory) => ({ directory, last: readStart(directory) }))
+    .map((directory) => ({ directory, last: readStart(directory), stamp: directory.readStamp() }))
     .filter((it) => it.directory.failure === null)
-    .map(({ directory, last }) => ({ directory, last, stamp: disk.stampOf?.(`${directory.path}/meta.properties`) ?? '' }))
   const repeated = previousBrokerEpoch < 0 ? undefined : online.find((it) => it.last?.previousBrokerEpoch === previousBrokerEpoch)?.last
   const causes = online.flatMap(({ directory, last, stamp }) => {
     const cause = replacement(deps, directory, last, stamp) ?? lostRecords(directory, directories)

@@ -122,6 +122,10 @@ export class BallastedDisk implements Disk {
     return this.disk.bootId()
   }
 
+  stampOf(path: string): string {
+    return this.disk.stampOf?.(path) ?? ''
+  }
+
   bufferToSend(bytes: number): Buffer {
     return this.disk.bufferToSend(bytes)
   }

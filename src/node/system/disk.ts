@@ -227,7 +227,7 @@ export class SystemDisk implements Disk {
   }
 
   stampOf(path: string): string {
-    return fileStamp(path)
+    return this.openingOrWaiting('stat', path, () => fileStamp(path))
   }
 
   lock(path: string): FileLock {

@@ -1,6 +1,7 @@
 // @needs own-process
 import assert from 'node:assert/strict'
-import { chmodSync, copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { chmodSync, copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -19,4 +20,19 @@ test('a file keeps its stamp when it is renamed or its mode changes, and a copy 
   assert.equal(fileStamp(path('b')), stamp)
   assert.notEqual(fileStamp(path('copy')), stamp)
   assert.equal(fileStamp(path('a')), '')
+})
+
+test("a sandbox may hide the device's number, but any other failure to read it is an error", (t) => {
+  let code = 'EACCES'
+  t.mock.method(fs, 'readFileSync', () => {
+    throw Object.assign(new Error(code), { code })
+  })
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.restoreAll()
+    syncBuiltinESMExports()
+  })
+  assert.match(fileStamp(tmpdir()), /^\d+\.\d+@$/)
+  code = 'ENOMEM'
+  assert.throws(() => fileStamp(tmpdir()), { code })
 })

@@ -1,13 +1,14 @@
 import { readFileSync, statSync } from 'node:fs'
+import { systemCodeOf } from './file-errors.ts'
+import { unlessMissing } from './files.ts'
+
+/** The system has no such number: it is not Linux, the file system has no block device, or a sandbox denies access to /sys. */
+const unavailableCodes: ReadonlySet<string> = new Set(['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM'])
 
 /** See `Disk.stampOf`. */
 export function fileStamp(path: string): string {
-  try {
-    const { ino, birthtimeNs, dev } = statSync(path, { bigint: true })
-    return `${ino}.${birthtimeNs}@${diskSequence(dev)}`
-  } catch {
-    return ''
-  }
+  const stats = unlessMissing(() => statSync(path, { bigint: true }))
+  return stats === null ? '' : `${stats.ino}.${stats.birthtimeNs}@${diskSequence(stats.dev)}`
 }
 
 /** Linux 5.15 and later numbers each attachment of a block device. A partition has the number of its disk. Empty if there is none. */
@@ -17,8 +18,9 @@ function diskSequence(dev: bigint): string {
   for (const file of ['diskseq', '../diskseq']) {
     try {
       return readFileSync(`/sys/dev/block/${major}:${minor}/${file}`, 'latin1').trim()
-    } catch {
-      // Not Linux, or a file system without a block device.
+    } catch (error) {
+      // Node's permission model denies access without a system error.
+      if (!unavailableCodes.has(systemCodeOf(error) ?? 'EACCES')) throw error
     }
   }
   return ''
