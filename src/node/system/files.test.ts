@@ -1,5 +1,7 @@
+// @needs own-process
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import fs, { mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -48,6 +50,20 @@ for (const [name, make] of Object.entries({ makeDirectories, makeDirectoriesAsyn
     for (const it of ['a', 'a/b', 'a/b/c']) assert.equal(statSync(join(root, it)).mode & 0o777, 0o700)
     await assert.rejects(async () => make(join(root, 'file')), { code: 'EEXIST' })
     await assert.rejects(async () => make(join(root, 'file/a/b')), { code: 'ENOTDIR' })
+  })
+
+  test(`${name} creates a directory that another process deletes at the same time`, { skip }, async (t) => {
+    const path = join(newRoot(t), 'a')
+    const taken = Object.assign(new Error('EEXIST'), { code: 'EEXIST' })
+    t.mock.method(fs, 'mkdirSync').mock.mockImplementationOnce(() => assert.fail(taken))
+    t.mock.method(fs.promises, 'mkdir').mock.mockImplementationOnce(() => Promise.reject<never>(taken))
+    syncBuiltinESMExports()
+    t.after(() => {
+      t.mock.restoreAll()
+      syncBuiltinESMExports()
+    })
+    await make(path)
+    assert.ok(statSync(path).isDirectory())
   })
 }
 

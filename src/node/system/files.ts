@@ -53,8 +53,10 @@ function makeDirectory(path: string, mode: number | undefined): boolean {
     mkdirSync(path, mode)
     return true
   } catch (error) {
-    if (mayExist(error) && unlessMissing(() => statSync(path))?.isDirectory() === true) return false
-    throw error
+    if (!mayExist(error)) throw error
+    const stats = isTaken(error) ? statSync(path) : unlessMissing(() => statSync(path))
+    if (stats?.isDirectory() !== true) throw error
+    return false
   }
 }
 
@@ -62,7 +64,9 @@ function makeDirectory(path: string, mode: number | undefined): boolean {
 export async function makeDirectoriesAsync(path: string, mode?: number): Promise<void> {
   const create = (): Promise<void> =>
     mkdir(path, mode).catch(async (error: unknown) => {
-      if (!mayExist(error) || (await stat(path).catch(nullIfMissing))?.isDirectory() !== true) throw error
+      if (!mayExist(error)) throw error
+      const stats = await (isTaken(error) ? stat(path) : stat(path).catch(nullIfMissing))
+      if (stats?.isDirectory() !== true) throw error
     })
   await create().catch(async (error: unknown) => {
     if (!lacksParent(error, path)) throw error
@@ -73,6 +77,11 @@ export async function makeDirectoriesAsync(path: string, mode?: number): Promise
 
 function lacksParent(error: unknown, path: string): boolean {
   return systemCodeOf(error) === 'ENOENT' && dirname(path) !== path
+}
+
+/** Another process may delete the directory before the lookup. The lookup's ENOENT then leads to another attempt. */
+function isTaken(error: unknown): boolean {
+  return systemCodeOf(error) === 'EEXIST'
 }
 
 /** EEXIST does not always come first: Windows refuses a drive's root with EPERM, and network file systems may check space or rights. */
