@@ -21,8 +21,12 @@ export const defaultClusterId = '5L6g3nShT-eMCtK--X86sw'
 /** Variables for the JVM, the scripts and logging. */
 const notProperties =
   /^KAFKA_(?:VERSION|HOME|DEBUG|ENABLE_KRAFT|KRAFT_CLUSTER_ID|(?:HEAP_|LOG4J_|JMX_|JVM_PERFORMANCE_|GC_LOG_)?OPTS|JMX_(?:HOSTNAME|PORT)|LOG4J_(?:ROOT_LOGLEVEL|LOGGERS)|TOOLS_LOG4J_LOGLEVEL)$/
-/** Kubernetes sets these for every Service whose name starts with `kafka`. */
+/** Kubernetes sets these, and `NAME_PORT`, for every Service. */
 const serviceLink = /_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT_\d+_(?:TCP|UDP)(?:_\w+)?)$/
+
+function isServiceLink(variable: string, value: string): boolean {
+  return serviceLink.test(variable) || (variable.endsWith('_PORT') && /^(?:tcp|udp):\/\//.test(value))
+}
 
 /** Compose files leave these empty to mean unset. */
 const unsetIfEmpty: ReadonlySet<string> = new Set(['listeners', 'advertised.listeners', 'log.dirs', 'log.dir'])
@@ -42,11 +46,11 @@ function keyOfVariable(variable: string): string {
 
 /** The properties that the variables set. Bitnami's prefix `KAFKA_CFG_` is accepted too; `KAFKA_` wins over it. */
 export function propertiesOfEnvironment(environment: Environment): readonly VariableEntry[] {
-  const variables = Object.keys(environment).filter((it) => it.startsWith('KAFKA_') && !notProperties.test(it) && !serviceLink.test(it))
+  const variables = Object.keys(environment).filter((it) => it.startsWith('KAFKA_') && !notProperties.test(it))
   const entries = new Map<string, VariableEntry>()
   for (const variable of variables.sort((a, b) => Number(isBitnamiSetting(b)) - Number(isBitnamiSetting(a)) || (a < b ? -1 : 1))) {
     const value = environment[variable]?.trim()
-    if (value === undefined || (variable.endsWith('_PORT') && value.startsWith('tcp://'))) continue
+    if (value === undefined || isServiceLink(variable, value)) continue
     const name = keyOfVariable(variable)
     if (value === '' && unsetIfEmpty.has(name)) continue
     entries.set(name, { name, value, line: 0, variable })
@@ -60,12 +64,14 @@ export function brokerVariables(environment: Environment): readonly string[] {
 }
 
 /** Keys that clients have too, or whose names other programs use. An env file that several services share may set them. */
-const commonKey = /^(?:log\.dir$|(?:odradek|ssl|sasl|security|compression|config|connections?|socket|request|fetch|metrics?)\.)/
+const commonKey =
+  /^(?:log\.dir$|max\.connections$|(?:odradek|ssl|sasl|security|compression|config|connections?|socket|request|fetch|metrics?)\.)/
 
 /** The variables that set a broker key without the prefix `KAFKA_`, as the files for Debezium's and other images do. */
 export function unprefixedBrokerVariables(environment: Environment): readonly string[] {
   return Object.keys(environment).filter((variable) => {
-    if (!/^(?!KAFKA_)[A-Z_]+$/.test(variable) || !environment[variable]?.trim()) return false
+    const value = environment[variable]?.trim()
+    if (!/^(?!KAFKA_)[A-Z_]+$/.test(variable) || !value || isServiceLink(variable, value)) return false
     const key = keyOfVariable(variable)
     // The keys `advertised.host.name` and `advertised.port` have left Kafka, but not its images.
     return key.startsWith('advertised.') || (brokerKey(key) !== undefined && !commonKey.test(key))

@@ -175,6 +175,19 @@ test("the image's mounted file is the base if no file is given", () => {
   assert.deepEqual([pathOf(undefined), pathOf('own')], ['/mnt/shared/config/server.properties', 'own'])
 })
 
+test("a failed lookup of the mounted file stops the start, except in another user's /mnt/shared outside the image", () => {
+  const lines: string[] = []
+  const pathAfter = (code: string, environment: Environment) => {
+    const exists = (): boolean => assert.fail(Object.assign(new Error(code), { code }))
+    const log: Log = { write: (_level, _event, message) => void lines.push(message) }
+    return sourcesOf({ file: undefined, fromEnv: true, overrides: [] }, { ...broker, ...environment }, exists, log).path
+  }
+  assert.throws(() => pathAfter('EIO', {}), { code: 'EIO' })
+  assert.throws(() => pathAfter('EACCES', { ODRADEK_IMAGE_ROOT: '/' }), { code: 'EACCES' })
+  assert.equal(pathAfter('EACCES', {}), null)
+  assert.match(lines.join('\n'), /^This user may not look up \/mnt\/shared.*$/)
+})
+
 test('KAFKA_LOG4J_ROOT_LOGLEVEL sets the log level', () => {
   const levels = ['TRACE', 'warn', 'FATAL', 'other'].map((it) => logLevelOfEnvironment({ KAFKA_LOG4J_ROOT_LOGLEVEL: it }))
   assert.deepEqual(levels, ['debug', 'warn', 'error', 'info'])

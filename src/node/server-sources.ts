@@ -18,6 +18,7 @@ import {
 import { usageProblem } from './exit-codes.ts'
 import { kafkaLogDirectory, localListeners, localLogDirectory } from './local-defaults.ts'
 import { entryOfOverride } from './server-properties.ts'
+import { systemCodeOf } from './system/file-errors.ts'
 
 /** The arguments of `odradek server`. */
 export interface ServerArguments {
@@ -52,8 +53,8 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
     }
     return { path: given.file ?? null, variables: [], overrides }
   }
-  const path = given.file ?? (exists(mountedFile) ? mountedFile : null)
   const root = imageRootOf(environment)
+  const path = given.file ?? (hasMountedFile(root !== null, exists, log) ? mountedFile : null)
   const own = propertiesOfEnvironment(environment)
   // A file is complete, and no image applies its defaults or its own variables to one.
   const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => exists(join(root, it)))
@@ -69,6 +70,17 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   }
   const sources = { path, variables, overrides: isSingleNode ? singleNodeProperties(variables) : overrides }
   return path === null && root === null ? withLocalDefaults(sources, isSingleNode, environment, exists) : sources
+}
+
+/** Outside the image, /mnt/shared can be a directory of other users that has nothing to do with this node. */
+function hasMountedFile(isInImage: boolean, exists: (path: string) => boolean, log: Log): boolean {
+  try {
+    return exists(mountedFile)
+  } catch (error) {
+    if (isInImage || systemCodeOf(error) !== 'EACCES') throw error
+    log.write('warn', 'property-warning', `This user may not look up ${mountedFile} (EACCES), so the node starts without that file.`)
+    return false
+  }
 }
 
 /** The default node would advertise localhost, and keep its records outside the file's volume. @throws StartProblem */

@@ -76,7 +76,9 @@ describe('a start in the image', { skip: process.platform === 'win32' && 'the im
       'PORT',
       'SASL_JAAS_CONFIG',
       'REQUEST_TIMEOUT_MS',
+      'MAX_CONNECTIONS',
     ]
+    assert.doesNotThrow(start({ ADVERTISED_ITEMS_SERVICE_HOST: '10.0.0.1', ADVERTISED_ITEMS_PORT: 'tcp://10.0.0.1:80' }))
     assert.doesNotThrow(start(Object.fromEntries(shared.map((it) => [it, '1']))))
   })
 
