@@ -11,6 +11,7 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -36,6 +37,7 @@ import { hostFolder } from './host-folder.ts'
 import { init, type InitFlags } from './init.ts'
 import { install, runInstall } from './install.ts'
 import { unitTemplate } from './program-files.ts'
+import { unlessDamaged } from './revisions.ts'
 import { serviceOf, unitText, withDirectories } from './service.ts'
 
 const mainPath = fileURLToPath(import.meta.url)
@@ -79,6 +81,37 @@ test('a secured cluster gets a password for Prometheus, and its hosts and its de
   }
   assert.doesNotMatch(read(initialize({ insecure: true }), 'h1/server.properties'), /metrics/)
 })
+
+test(
+  'a secrets file or CA key that cannot be read is neither taken for a missing one nor replaced',
+  { skip: process.platform === 'win32' },
+  () => {
+    const out = initialize()
+    const cluster = readCluster(out)
+    const breakLink = (name: string): (() => void) => {
+      const path = join(out, 'admin', name)
+      renameSync(path, `${path}.kept`)
+      // Unlike a lack of rights, a loop fails for root too.
+      symlinkSync(name, path)
+      return () => renameSync(`${path}.kept`, path)
+    }
+    for (const name of ['ca.key', 'secrets.json']) {
+      const repair = breakLink(name)
+      assert.throws(() => readCluster(out), /ELOOP/, name)
+      assert.throws(() => writeCluster(out, cluster), /ELOOP/, name)
+      assert.equal(readlinkSync(join(out, 'admin', name)), name)
+      repair()
+    }
+    // "recover" replaces a CA key that counts as damaged.
+    const key = join(out, 'admin', 'other.key')
+    const readKey = () => unlessDamaged(() => readAuthority(key))
+    assert.equal(readKey(), null)
+    writeFileSync(key, 'damaged')
+    assert.equal(readKey(), null)
+    breakLink('other.key')
+    assert.throws(readKey, /ELOOP/)
+  },
+)
 
 test('a host has one spelling, and is never a path, an option or shell code', () => {
   assert.deepEqual([' H1.Example.COM. ', '[FD00:0::1]'].map(parseHost), ['h1.example.com', 'fd00::1'])

@@ -8,6 +8,7 @@ import { developmentPreset } from '../../config/development-preset.ts'
 import { schemaRegistryPrefix } from '../../config/schema-registry-settings.ts'
 import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
+import { systemCodeOf } from '../../node/system/file-errors.ts'
 import { makeDirectories, pathExists, removeFile, removeTree, unlessMissing } from '../../node/system/files.ts'
 import { closeDirectory } from '../../node/system/private-directory.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -168,8 +169,7 @@ function openDirectory(data: string): string {
   try {
     makeDirectories(directory)
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    throw new LayoutProblem(`Cannot create or use the directory ${directory} (${code}). Choose another one with --data.`)
+    throw new LayoutProblem(`Cannot create or use the directory ${directory} (${systemCodeOf(error)}). Choose another one with --data.`)
   }
   if (pathExists(join(directory, 'meta.properties')))
     throw new LayoutProblem(

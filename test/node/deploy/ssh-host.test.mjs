@@ -30,6 +30,7 @@ import { relayedNetwork } from '../../../dist/cli/deploy/hosts/relayed-network.j
 import { unitText } from '../../../dist/cli/deploy/service.js'
 import { withoutKey } from '../../../dist/cli/deploy/hosts/without-key.js'
 import { tlsSettingsOf } from '../../../dist/config/tls-configs.js'
+import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { until } from '../../rig/processes.mjs'
 
 const linux = { skip: process.platform !== 'linux' }
@@ -180,6 +181,35 @@ test('a host logs in with its present certificate, and both ends verify the serv
   await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ETLS', reason: 'untrusted-certificate' })
   server.close()
   await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ECONNREFUSED' })
+})
+
+test("a host accepts an intermediate CA as its anchor, and no other CA of that one's root", linux, async (t) => {
+  const host = await machine(t).connect()
+  const root = new TestAuthority('CN=company')
+  const [own, sibling] = ['CN=own', 'CN=sibling'].map((it) => new TestAuthority(it, root))
+  const { key, certificate } = own.issue({ subject: 'CN=node', hosts: [local] })
+  const port = await listen(
+    t,
+    createTlsServer({ key, cert: certificate }, (socket) => socket.on('data', () => socket.end('served'))),
+  )
+  const network = relayedNetwork([{ relay: host, bound: new Map() }], true)
+  const tls = tlsSettingsOf(new Map(), { name: 'client', protocol: 'SSL' })
+  await host.writeFiles({ 'ca.pem': own.certificate, 'node.pem': key + certificate })
+  assert.equal(await ask(network, local, port, tls), 'served')
+  await host.writeFiles({ 'ca.pem': sibling.certificate })
+  await assert.rejects(ask(network, local, port, tls), { code: 'ETLS', reason: 'untrusted-certificate' })
+})
+
+test('a host names an error for which Node has no name', linux, async (t) => {
+  const { connect, env, path, write } = machine(t)
+  write(
+    'quota.cjs',
+    `require('node:fs').renameSync = () => {
+      throw Object.assign(new Error('Unknown system error -122: Unknown system error -122, rename'), { code: 'Unknown', errno: -122, syscall: 'rename' })
+    }`,
+  )
+  const host = await connect({ env: { ...env, NODE_OPTIONS: `--require ${path('quota.cjs')}` } })
+  await assert.rejects(host.writeFiles({ 'ca.pem': 'new' }), /EDQUOT: rename/)
 })
 
 test('a host prints keys only on request, and a session without the lock changes nothing', linux, async (t) => {
@@ -384,6 +414,7 @@ test('the last drop-in decides whether the service follows the release and the s
     [`${pinned} server /etc/odradek/server.properties`, false, true],
     [`taskset 1 \\\n  "${linked}" server /etc/odradek/server.properties`, true, true],
     ['-odradek server /etc/other.properties', true, false],
+    [`odradek server /etc/odradek/server.properties --override super.users=${'User:a;'.repeat(50)}`, true, true],
   ]) {
     write(`${unitPath}.d/b.conf`, `[Service]\nExecStart=\nExecStart = ${command}\n`)
     assert.deepEqual(await uses(), [`/${unitPath}.d/b.conf`, ...expected], command)

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/log-text.ts'
+import { systemErrorText } from '../../../../node/system/file-errors.ts'
 import { trustOptions } from '../../../../node/tls/trust-options.ts'
 import {
   decode,
@@ -146,7 +147,7 @@ function runStep(line: string): void {
   try {
     send(handle(request))
   } catch (error) {
-    send({ error: { kind: 'failed', message: messageOf(error) } })
+    send({ error: { kind: 'failed', message: systemErrorText(error) ?? messageOf(error) } })
   }
 }
 

@@ -1,7 +1,7 @@
 // Finds the command of the service's next start. It reads the files, because systemd reports a new drop-in only after a reload.
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
-import { pathExists } from '../../../../node/system/files.ts'
+import { isReachable, pathExists } from '../../../../node/system/files.ts'
 import { unitFile } from '../../service.ts'
 import type { StartCommand } from '../host.ts'
 
@@ -18,8 +18,9 @@ export function startCommand(root: string, unit: string, link: string): StartCom
     const command = [...lines.matchAll(/^\s*ExecStart\s*=[ \t@:+!-]*(.*)/gm)].at(-1)?.[1]
     if (command === undefined) continue
     const words = command.split(/[\s"']+/)
+    // Most words are arguments, and one may be too long for a file name.
     const paths = words.flatMap((word) =>
-      isAbsolute(word) ? word : (programDirectories.map((it) => join(root, it, word)).find(pathExists) ?? []),
+      isAbsolute(word) ? word : (programDirectories.map((it) => join(root, it, word)).find(isReachable) ?? []),
     )
     return { file, usesRelease: paths.some((it) => leadsThrough(it, link)), usesSettings: words.includes('/etc/odradek/server.properties') }
   }
