@@ -67,6 +67,29 @@ test('a file system without hard links gets copies, also of batches above the re
   assert.deepEqual((await read(world.disk, directory.setAside.all()[0]?.path ?? '')).offsets, range(0, 6))
 })
 
+test('a link that exists despite an error is not taken for a missing one, so nothing is copied onto the live segment', async () => {
+  const { world, directory, truncate } = await withLog()
+  const { disk } = world
+  const link = disk.link.bind(disk)
+  // NFS can report an error for a link that it has created.
+  disk.link = (from, to) => {
+    link(from, to)
+    throw new DiskError('EEXIST', from, 'link')
+  }
+  const written: string[] = []
+  disk.fault = (action, path) => (action === 'write' && path.endsWith('.log') ? (written.push(path), null) : null)
+  await truncate(0)
+  assert.deepEqual(written, [])
+  assert.deepEqual((await read(disk, directory.setAside.all()[0]?.path ?? '')).offsets, range(0, 40))
+})
+
+test('a failed lookup of a new link fails the truncation, and the log keeps its records', async () => {
+  const { world, log, truncate } = await withLog()
+  world.disk.callFault = (call, path) => (call === 'exists' && path.endsWith('.log') ? 'ENOMEM' : null)
+  await assert.rejects(truncate(0), { code: 'ENOMEM' })
+  assert.equal(log.logEndOffset, 40)
+})
+
 for (const isPowerLoss of [false, true]) {
   test(`after a ${isPowerLoss ? 'power loss' : 'crash'} at any step, every record is in the log or set aside`, async () => {
     let sawBoth = false

@@ -76,12 +76,13 @@ test('the topic object has inherited retention and group offsets, and is written
     [{ name: 'retention.ms', value: '-1' }],
   )
 
-  await world.run(store.put('west/object', Buffer.from('x')))
+  for (const other of ['east', 'west']) await world.run(store.put(`${other}/object`, Buffer.from('x')))
+  world.bucket.pageObjectsMax = 1
   await world.stop(1)
   await world.startAll()
   await world.clock.advance(1000)
   assert.deepEqual(await stored(), before)
-  assert.equal(world.lines.filter((it) => it.includes('1 other folder')).length, 1)
+  assert.equal(world.lines.filter((it) => it.includes('2 other folder')).length, 1)
 })
 
 test('over ZooKeeper, a deletion survives an outage of the store and a crash, and removes a late upload', async () => {
