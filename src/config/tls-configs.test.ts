@@ -74,6 +74,18 @@ test('an unknown algorithm for host names causes one warning, and never turns th
   assert.equal(tlsSettingsOf(parsed.config.staticConfig, { name: 'SSL', protocol: 'SSL' })?.checksHostName, true)
 })
 
+test('an invalid key of the controller listener is refused also on a broker, which only connects to it', () => {
+  const name = 'listener.name.controller.ssl.client.auth'
+  const parsed = parse({
+    'process.roles': 'broker',
+    'node.id': '2',
+    listeners: 'SSL://127.0.0.1:9092',
+    'listener.security.protocol.map': 'SSL:SSL,CONTROLLER:SSL',
+    [name]: 'require',
+  })
+  assert.deepEqual('problems' in parsed ? parsed.problems.map((it) => it.name) : [], [name])
+})
+
 test('invalid mapping rules cause only a warning if no listener takes its principals from certificates', () => {
   const parsed = parse({
     'process.roles': 'broker',

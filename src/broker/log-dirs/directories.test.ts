@@ -91,12 +91,10 @@ test('one failed lookup for a new partition takes its directory offline, and the
   disk.callFault = (call, path) => (call === 'exists' && path.startsWith('/data/b/u-') && failures++ === 0 ? 'EIO' : null)
   // The first directory has more logs then, so the broker prefers the one that fails.
   await createTopic(world, 'odd', 3)
-  await createTopic(world, 'u', 3, {}, 3)
+  // Each broker gets one partition. Without followers, no later change of the ISR makes the broker try again.
+  await createTopic(world, 'u', 1, {}, 3)
   await world.clock.advance(1_000)
-  assert.deepEqual(
-    disk.list('/data/a').filter((it) => it.startsWith('u-')),
-    ['u-0', 'u-1', 'u-2'],
-  )
+  assert.equal(disk.list('/data/a').filter((it) => it.startsWith('u-')).length, 1)
   assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*EIO/)
 })
 

@@ -39,13 +39,15 @@ test("the Kubernetes client accepts an intermediate CA as its anchor, and no oth
   await assert.rejects(get(sibling), /issuer certificate/)
 })
 
+const fetchScript = (port: number): string => `
+  const { fetchUrl } = await import(${JSON.stringify(new URL(`../system/http-client${extname(import.meta.url)}`, import.meta.url))})
+  const request = { url: 'https://127.0.0.1:${port}', timeoutMs: 60000, responseBytesMax: 100 }
+  console.log(await fetchUrl(request).then((it) => it.body, (error) => error.message))`
+
 test('the client for registries and identity providers accepts an intermediate CA in NODE_EXTRA_CA_CERTS', async (t) => {
   const { port, directory } = await serve(t)
   // Node reads the variable only when it starts.
-  const script = `
-    const { fetchUrl } = await import(${JSON.stringify(new URL(`../system/http-client${extname(import.meta.url)}`, import.meta.url))})
-    const request = { url: 'https://127.0.0.1:${port}', timeoutMs: 60000, responseBytesMax: 100 }
-    console.log(await fetchUrl(request).then((it) => it.body, (error) => error.message))`
+  const script = fetchScript(port)
   const get = async ({ certificate }: TestAuthority) => {
     const env = { ...process.env, NODE_EXTRA_CA_CERTS: join(directory, 'ca.pem') }
     writeFileSync(env.NODE_EXTRA_CA_CERTS, certificate)
@@ -53,4 +55,17 @@ test('the client for registries and identity providers accepts an intermediate C
   }
   assert.match(await get(intermediate), /served/)
   assert.match(await get(sibling), /issuer certificate/)
+})
+
+test("an intermediate CA among Node's default certificates is no anchor", async (t) => {
+  const { port } = await serve(t)
+  const get = async ({ certificate }: TestAuthority) => {
+    const script = `
+      process.getBuiltinModule('tls').setDefaultCACertificates([${JSON.stringify(certificate)}])
+      ${fetchScript(port)}`
+    const env = { ...process.env, NODE_EXTRA_CA_CERTS: '' }
+    return (await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script], { env })).stdout
+  }
+  assert.match(await get(root), /served/)
+  assert.match(await get(intermediate), /issuer certificate/)
 })
