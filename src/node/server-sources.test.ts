@@ -183,7 +183,7 @@ test("a failed lookup of the mounted file stops the start, except in another use
     return sourcesOf({ file: undefined, fromEnv: true, overrides: [] }, { ...broker, ...environment }, exists, log).path
   }
   assert.throws(() => pathAfter('EIO', {}), { code: 'EIO' })
-  assert.throws(() => pathAfter('EACCES', { ODRADEK_IMAGE_ROOT: '/' }), { code: 'EACCES' })
+  assert.throws(() => pathAfter('EACCES', { ODRADEK_IMAGE_ROOT: '/' }), { name: 'StartProblem', message: /^Cannot look up \/mnt\/shared/ })
   assert.equal(pathAfter('EACCES', {}), null)
   assert.match(lines.join('\n'), /^This user may not look up \/mnt\/shared.*$/)
 })

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Log } from '../base/ports.ts'
 import { bitnamiDefaults, isForBitnami } from '../config/images/bitnami.ts'
 import { clusterIdOfEnvironment } from '../config/images/cluster-id.ts'
@@ -15,7 +15,8 @@ import {
   unprefixedBrokerVariables,
   type VariableEntry,
 } from '../config/environment.ts'
-import { usageProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
+import { writeDenial } from './image/write-denial.ts'
 import { kafkaLogDirectory, localListeners, localLogDirectory } from './local-defaults.ts'
 import { entryOfOverride } from './server-properties.ts'
 import { systemCodeOf } from './system/file-errors.ts'
@@ -54,10 +55,11 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
     return { path: given.file ?? null, variables: [], overrides }
   }
   const root = imageRootOf(environment)
-  const path = given.file ?? (hasMountedFile(root !== null, exists, log) ? mountedFile : null)
+  const isPresent = (file: string): boolean => (root === null ? existsOnHost(file, exists, log) : existsInImage(file, exists))
+  const path = given.file ?? (isPresent(mountedFile) ? mountedFile : null)
   const own = propertiesOfEnvironment(environment)
   // A file is complete, and no image applies its defaults or its own variables to one.
-  const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => exists(join(root, it)))
+  const defaults = root === null || path !== null ? [] : adaptToOtherImages(environment, own, (it) => isPresent(join(root, it)))
   const variables = [...defaults, ...own]
   const isConfigured = variables.some(({ name }) => brokerKey(name) !== undefined && replacesSingleNode(name))
   const isSingleNode = path === null && !isConfigured && overrides.length === 0
@@ -73,13 +75,23 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
 }
 
 /** Outside the image, /mnt/shared can be a directory of other users that has nothing to do with this node. */
-function hasMountedFile(isInImage: boolean, exists: (path: string) => boolean, log: Log): boolean {
+function existsOnHost(path: string, exists: (path: string) => boolean, log: Log): boolean {
   try {
-    return exists(mountedFile)
+    return exists(path)
   } catch (error) {
-    if (isInImage || systemCodeOf(error) !== 'EACCES') throw error
-    log.write('warn', 'property-warning', `This user may not look up ${mountedFile} (EACCES), so the node starts without that file.`)
+    if (systemCodeOf(error) !== 'EACCES') throw error
+    log.write('warn', 'property-warning', `This user may not look up ${path} (EACCES), so the node starts without that file.`)
     return false
+  }
+}
+
+/** A volume often belongs to the user of another image. @throws StartProblem if this user may not enter it */
+function existsInImage(path: string, exists: (path: string) => boolean): boolean {
+  try {
+    return exists(path)
+  } catch (error) {
+    if (systemCodeOf(error) !== 'EACCES') throw error
+    throw new StartProblem(exitCodes.directory, `Cannot look up ${path} (EACCES). ${writeDenial(dirname(path)) ?? ''}`.trim())
   }
 }
 
