@@ -5,7 +5,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
 import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
-import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ask, batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { DirectoryProblem } from '../../log/directory/directory-problem.ts'
 import { positionFileName } from '../lifecycle/position-file.ts'
@@ -96,6 +97,26 @@ test('one failed lookup for a new partition takes its directory offline, and the
   await world.clock.advance(1_000)
   assert.equal(disk.list('/data/a').filter((it) => it.startsWith('u-')).length, 1)
   assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*EIO/)
+})
+
+test('a partition whose creation fails with its directory is created in the other one, and stays there', async () => {
+  const world = await twoDirectories(5)
+  const { disk } = world.node(1)
+  await createTopic(world, 'odd', 3)
+  disk.callFault = (call, path) => (call === 'open' && path.startsWith('/data/b/u-') ? 'EIO' : null)
+  const topics = [
+    { name: 'u', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds: [1] }], configs: [] },
+  ]
+  await ask(world, 1, apis.createTopics, { topics, ...limit })
+  await world.clock.advance(1_000)
+  assert.match(world.lines.join('\n'), /log-directory-offline.*\/data\/b.*EIO/)
+  assert.equal((await produceRaw(world, 1, { topic: 'u', partition: 0 }, batchOf('a'))).errorCode, 0)
+  world.kill(1)
+  disk.callFault = () => null
+  world.start(1)
+  await world.untilAllServe(30_000)
+  await world.until(() => world.partition('u', 0)?.leader === 1, 30_000)
+  assert.deepEqual(textsOf(world.recordsOf(1, 'u', 0)), ['a'])
 })
 
 for (const [failing, name] of [

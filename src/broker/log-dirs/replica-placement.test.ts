@@ -8,7 +8,7 @@ const [idA, idB, gone] = ['BBBBBBBBBBBBBBBBBBBBBQ', 'CCCCCCCCCCCCCCCCCCCCCQ', 'D
 
 const logDir = (directoryId: string, ...names: readonly string[]): PlacementDirectory => ({
   identity: { directoryId },
-  logs: new Set(names),
+  logs: new Map(names.map((name) => [name, { logEndOffset: 0 }])),
   isFull: false,
   holds: (name) => names.includes(name),
 })
@@ -36,6 +36,11 @@ const choose = (
   failed: readonly PlacementDirectory[] = [],
   hasUnknownDirectories = false,
 ) => chooseDirectory(state, 1, 't-0', healthy, failed, hasUnknownDirectories)
+
+test('without an assigned directory, a log with records wins over an empty one', () => {
+  const used = { ...logDir(idB, 't-0'), logs: new Map([['t-0', { logEndOffset: 1 }]]) }
+  assert.equal(choose(partition(DIRECTORY_UNASSIGNED), [logDir(idA, 't-0'), used]), used)
+})
 
 test('a replica opens in the directory with its log, else in the assigned one, else in the one with the fewest logs', () => {
   const [a, b] = [logDir(idA), logDir(idB, 't-0', 'u-0')]

@@ -11,7 +11,7 @@ import {
 /** The properties of a log directory that placement depends on. */
 export interface PlacementDirectory {
   readonly identity: { readonly directoryId: Uuid } | null
-  readonly logs: { readonly size: number }
+  readonly logs: ReadonlyMap<string, { readonly logEndOffset: number }>
   readonly isFull: boolean
   /** Whether the directory has this log, open or not. A log that could not open on a full disk still holds the replica's data. */
   holds(name: string): boolean
@@ -51,7 +51,7 @@ export function chooseDirectory<P extends PlacementDirectory>(
   if (failed.some((it) => idOf(it) === assigned)) return 'offline'
   if (hasUnknownDirectories && assigned !== DIRECTORY_LOST && isGone(assigned, healthy)) return 'offline'
   const assignedDirectory = healthy.find((it) => idOf(it) === assigned)
-  const holder = assignedDirectory?.holds(name) === true ? assignedDirectory : healthy.find((it) => it.holds(name))
+  const holder = assignedDirectory?.holds(name) === true ? assignedDirectory : holderOf(name, healthy)
   if (isGone(assigned, healthy) && isInIsrOrElr(state, broker)) return assigned === DIRECTORY_LOST && holder !== undefined ? holder : 'lost'
   const uncordoned = healthy.filter((it) => !cordoned.includes(it))
   return holder ?? uncordoned.find((it) => it === preferred) ?? assignedDirectory ?? fewest(uncordoned) ?? fewest(healthy) ?? 'offline'
@@ -63,6 +63,11 @@ export function directoryToReport(state: PartitionImage, broker: NodeId, actual:
   if (assigned === undefined || assigned === actual) return null
   if (!isGone(assigned, own)) return actual
   return isInIsrOrElr(state, broker) ? actual : null
+}
+
+/** A creation that failed can leave an empty log beside the one that replaced it. */
+function holderOf<P extends PlacementDirectory>(name: string, directories: readonly P[]): P | undefined {
+  return directories.find((it) => (it.logs.get(name)?.logEndOffset ?? 0) > 0) ?? directories.find((it) => it.holds(name))
 }
 
 /** Whether the metadata assigns a directory that this broker does not have. */

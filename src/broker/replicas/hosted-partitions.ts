@@ -418,15 +418,19 @@ export class HostedPartitions {
     this.removals.finishOne(partitionName(topic.name, partition))
     let log: PartitionLog
     let directory: LogDirectory | undefined
+    let isNew = false
     try {
       if (!setAsideUnopenedLog(this.options, topic, before)) return
       directory = this.options.directories.find((it) => it.kept.reservedFor(topic.id, partition) !== undefined)
       if (directory !== undefined) await this.adoptReserved(directory, topic, partition)
       directory = this.directoryFor(topic.name, before)
       if (directory === undefined || !discardOrphanedFutures(this.options, topic, before)) return
+      isNew = !directory.holds(partitionName(topic.name, partition))
       log = await this.openLog(directory, topic, partition)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+      // The controller does not know that the failed directory was to have this replica, so it would stay the leader.
+      if (isNew && directory?.failure !== null) return this.openOne(topic, partition)
       logOpenFailure(this.options.log, partitionName(topic.name, partition), error)
       if (isOutOfSpace(error) && directory !== undefined) this.options.onOutOfSpace(directory)
       return
