@@ -6,6 +6,8 @@ import { listSetAside } from '../../admin/set-aside/list.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import { Prng } from '../../base/prng.ts'
 import { type Millis, NO_NODE, partitionName } from '../../base/units.ts'
+import { MIN_ISR } from '../../config/default-min-isr.ts'
+import { alterConfigs, type ConfigChange } from '../../network/client/configs.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
 import { falseAlarmIn } from '../campaign/false-alarms.ts'
@@ -205,9 +207,18 @@ export class BlackoutsRun {
         await stopNode(context, options.badNode)
         return nodes.start(options.badNode)
       }
+      const lowersMinIsr = message.includes(`${MIN_ISR}=1`)
+      if (lowersMinIsr) await this.changeTopic(topic.topic, { name: MIN_ISR, operation: 'set', value: '1' })
       await this.deleter.deleteBelow(topic, Number(endOffset))
+      if (lowersMinIsr) await this.changeTopic(topic.topic, { name: MIN_ISR, operation: 'delete' })
       count('deletions of corrupt records')
     }
+  }
+
+  private async changeTopic(name: string, change: ConfigChange): Promise<void> {
+    await command(this.context, `${change.operation} ${change.name} of ${name}`, (client) =>
+      alterConfigs(client, [{ type: 'topic', name, changes: [change] }]),
+    )
   }
 
   /** @throws Violation */

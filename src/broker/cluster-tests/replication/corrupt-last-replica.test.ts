@@ -4,9 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { evaluateHealth } from '../../../admin/health/evaluate.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
+import { deleteRecords, planDeletion } from '../../../admin/records/delete-records.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
+import { MIN_ISR } from '../../../config/default-min-isr.ts'
+import { alterConfigs } from '../../../network/client/configs.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { ask, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
+import { ask, batchOf, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
 const at = { topic: 't', partition: 0 }
@@ -222,4 +225,27 @@ test('a digit that raises the checkpointed log start offset deletes nothing', as
     assert.deepEqual(await readEach(world, 1, count), expected(1, count))
     assert.match(world.lines.join('\n'), new RegExp(`checkpoint-unreadable: The checkpointed log start offset ${digit} `))
   }
+})
+
+test('the remedy of health also works for corrupt records that a leader has accepted below the minimum ISR', async () => {
+  const properties = { 'log.dirs': '/data', 'odradek.log.scrub.interval.ms': '1000' }
+  const world = new ClusterWorld(4, 1, properties, { controllers: 1, hasSeparateRoles: true })
+  await world.startAll()
+  await createTopic(world, 't', 3)
+  for (const id of [3, 4]) await world.stop(id)
+  for (let offset = 0; offset < count; offset++) {
+    const topicData = [{ name: 't', partitionData: [{ index: 0, records: batchOf(valueAt(offset)) }] }]
+    await ask(world, 2, apis.produce, { acks: 1, timeoutMs: requestMs, topicData }, 12)
+  }
+  await restart(world, 'stop', () => damage(world, record(2)))
+  for (const id of [3, 4]) world.start(id)
+  await world.clock.advance(10_000)
+  assert.match(await problemsOf(world), /--before 3"\. They are not committed yet, so first run ".* --topic t min\.insync\.replicas=1"/)
+
+  const admin = world.admin()
+  await world.run(alterConfigs(admin, [{ type: 'topic', name: 't', changes: [{ name: MIN_ISR, operation: 'set', value: '1' }] }]))
+  await world.run(deleteRecords(admin, await world.run(planDeletion(admin, { topic: 't' }, { type: 'offset', offset: 3 }))))
+  await world.run(alterConfigs(admin, [{ type: 'topic', name: 't', changes: [{ name: MIN_ISR, operation: 'delete' }] }]))
+  await world.until(() => world.partition('t', 0)?.isr.length === 3, 30_000)
+  assert.deepEqual(await readEach(world, 3, count, world.leaderOf('t', 0)), expected(3, count))
 })
