@@ -73,8 +73,8 @@ export function unprefixedBrokerVariables(environment: Environment): readonly st
     const value = environment[variable]?.trim()
     if (!/^(?!KAFKA_)[A-Z_]+$/.test(variable) || !value || isServiceLink(variable, value)) return false
     const key = keyOfVariable(variable)
-    // The keys `advertised.host.name` and `advertised.port` have left Kafka, but not its images.
-    return key.startsWith('advertised.') || (brokerKey(key) !== undefined && !commonKey.test(key))
+    // The keys `advertised.host.name` and `advertised.port` have left Kafka, but not its images. Some shorten the first to ADV_HOST.
+    return key.startsWith('advertised.') || key === 'adv.host' || (brokerKey(key) !== undefined && !commonKey.test(key))
   })
 }
 

@@ -61,7 +61,15 @@ describe('a start in the image', { skip: process.platform === 'win32' && 'the im
   test("a file in another image's dialect never gets the default node, but a shared env file does", () => {
     const start = (environment: Environment) => () =>
       sourcesOf({ file: undefined, fromEnv: true, overrides: [] }, { ODRADEK_IMAGE_ROOT: '/', ...environment }, () => false, silent)
-    for (const name of ['ZOOKEEPER_CONNECT', 'BROKER_ID', 'NODE_ID', 'ADVERTISED_HOST', 'ADVERTISED_HOST_NAME', 'NUM_PARTITIONS']) {
+    for (const name of [
+      'ZOOKEEPER_CONNECT',
+      'BROKER_ID',
+      'NODE_ID',
+      'ADV_HOST',
+      'ADVERTISED_HOST',
+      'ADVERTISED_HOST_NAME',
+      'NUM_PARTITIONS',
+    ]) {
       for (const ours of [{}, { CLUSTER_ID: 'c' }, { KAFKA_LOG_RETENTION_HOURS: '1' }])
         assert.throws(start({ [name]: '1', ...ours }), { exitCode: 64, message: new RegExp(`does not read ${name},`) })
       assert.doesNotThrow(start({ [name]: '' }))
