@@ -431,9 +431,7 @@ export class HostedPartitions {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       // The controller does not know that the failed directory was to have this replica, so it would stay the leader.
       if (isNew && directory?.failure !== null) return this.openOne(topic, partition)
-      logOpenFailure(this.options.log, partitionName(topic.name, partition), error)
-      if (isOutOfSpace(error) && directory !== undefined) this.options.onOutOfSpace(directory)
-      return
+      return this.reportOpenFailure(partitionName(topic.name, partition), directory, error)
     }
     if (this.stopped || !this.started) return
     const state = this.assignedState(topic.id, partition)
@@ -449,6 +447,11 @@ export class HostedPartitions {
     this.options.moves.onHosted(hosted)
     this.assign(hosted, state)
     if (log.suspectedCorruption !== null) this.onCorruption(topic.name, partition, log.suspectedCorruption)
+  }
+
+  private reportOpenFailure(name: string, directory: LogDirectory | undefined, error: Error): void {
+    logOpenFailure(this.options.log, name, error)
+    if (isOutOfSpace(error) && directory !== undefined) this.options.onOutOfSpace(directory)
   }
 
   /** Puts the log that `topic restore` has reserved in place. A failure leaves the replica offline, because an empty log would pass for its data. */
