@@ -3,7 +3,6 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
-import { cgroupMemoryLimit } from '../../src/node/system/cgroup-memory.ts'
 
 /**
  * @typedef {import('./test-jobs.mjs').Job} Job
@@ -39,7 +38,7 @@ export function thisMachine() {
   const canPin = allowed !== undefined && spawnSync('taskset', ['--cpu-list', allowed, 'true']).status === 0
   return {
     cores: availableParallelism(),
-    memoryBytes: cgroupMemoryLimit()?.bytes ?? totalmem(),
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
     cpus: canPin ? parseCpuList(allowed) : undefined,
   }
 }

@@ -1,5 +1,4 @@
 // `process.constrainedMemory()` reads only the process's own cgroup, and takes a reservation of cgroup v1 for a limit.
-// The test runner imports this file without a build, so it imports only Node's modules.
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { posix } from 'node:path'
