@@ -17,6 +17,8 @@ const copied = [
   'tsconfig.json',
   'scripts',
   'src/base/shell-quoted.ts',
+  'src/node/system/file-errors.ts',
+  'src/node/system/files.ts',
   'src/sim/long-run',
   'test/rig',
   'test/system/sabotage',
